@@ -98,3 +98,5 @@ def test_node_of_release_0_6_keeps_its_database(server, tmp_path, sections, data
 
     server.stop()
     assert f"metadata.sqlite.path: {tmp_path / database}" in run("cluster", "leave")
+    check_store(server.start(), key)
+    assert databases(tmp_path) == [database]

@@ -31,15 +31,12 @@ REFUSED = {
     "no secret": (node(bind_addr="0.0.0.0:9100", peers=["127.0.0.2:9100"]), "cluster.secret: must be set"),
     "peer without port": (node(peers=["127.0.0.2"]), "cluster.peers[0]: must be host:port"),
     "URL as peer": (node(peers=["127.0.0.2:9100", "http://127.0.0.3:9100"]), "cluster.peers[1]: must be"),
-    "wildcard as peer": (node(peers=["0.0.0.0:9100"]), "does not name a machine"),
-    "peer without host": (node(peers=[":9100"]), "does not name a machine"),
     "port of a peer": (node(peers=["127.0.0.2:91000"]), "cluster.peers[0]: expected a port from 1 to"),
     "node id": (node(node_id="my node"), "cluster.node_id: must be one word"),
     "no database for the log": (node(log="postgres"), "cluster.dsn: must be set"),
     "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
     "TLS for the log without a certificate": (node(tls={"log": True}), "cluster.tls.log: "),
     "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),
-    "port of the console": (node({"console": {"address": ":9102"}}), "console.address: the cluster needs"),
     "copies": (node({"storage": {"replicas": 2, "sync": 3}}), "storage.sync: must be 1 to storage.replicas"),
     "node for tests": (node({"server": {"for_tests": True}}), "needs a single server"),
     "node with a folder": (node({"storage": FOLDER}), "only a single server can serve a folder"),
@@ -110,9 +107,18 @@ def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
 
 
 @pytest.mark.quick
-def test_console_on_the_port_of_the_s3_api_is_a_warning():
-    write({"server": {"port": 9100}, "console": {"address": ":9100"}})
-    assert "without the console, because the S3 API has port 9100" in run("config", "check", "c.yaml")
+@pytest.mark.parametrize(
+    ("sections", "message"),
+    [
+        ({"server": {"port": 9100}, "console": {"address": ":9100"}}, "because the S3 API has port 9100"),
+        (node({"console": {"address": ":9102"}}), "without the console, because the cluster needs port 9102"),
+        (node(peers=["0.0.0.0:9100"]), "0.0.0.0:9100 does not name a machine"),
+        (node(peers=[":9100"]), ":9100 does not name a machine"),
+    ],
+)
+def test_mistake_with_which_earlier_releases_started_is_a_warning(sections, message):
+    write(sections)
+    assert message in run("config", "check", "c.yaml")
 
 
 @pytest.mark.parametrize("sections", [{}, node(), {"storage": FOLDER}, {"storage": GATEWAY}])

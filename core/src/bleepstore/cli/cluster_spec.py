@@ -1,4 +1,4 @@
-"""The questions that the core asks the metadata engine of a cluster, before it binds its own ports."""
+"""The questions that the core asks the metadata engine of a cluster, outside of the running engine."""
 
 from __future__ import annotations
 
@@ -21,6 +21,9 @@ class ClusterSpec(Protocol):
 
         ``is_default``: the operator did not choose this port, so it gives way in case of doubt.
         """
+
+    def banner_lines(self, settings: Settings) -> Iterable[str]:
+        """The lines of the banner that name the node and its cluster. The server has started."""
 
 
 def cluster_spec(settings: Settings, plugins: Plugins) -> ClusterSpec | None:

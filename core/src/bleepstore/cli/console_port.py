@@ -15,7 +15,7 @@ from bleepstore.cli.options import local_endpoint
 from bleepstore.config.console_address import console_address
 from bleepstore.plugin import PROJECT
 from bleepstore.server.sockets import BindFailed, bind, bind_with_retries
-from bleepstore.settings import ConfigError, Settings
+from bleepstore.settings import Settings
 
 OPTION = "--console-address"
 
@@ -31,12 +31,10 @@ class ConsolePort(NamedTuple):
 
 
 def check_console_port(settings: Settings, plugins: Plugins) -> list[str]:
-    """Raises ConfigError if ``console.address`` has a port of the cluster. Returns warnings."""
+    """A warning if ``console.address`` has a port of the cluster or of the S3 API."""
     if not (settings.console.enabled and settings.console.address and _is_installed(plugins)):
         return []
-    if conflict := _cluster_conflict(settings, plugins):
-        raise ConfigError(f"console.address: {conflict}; change one of the two settings")
-    if conflict := _s3_conflict(settings):
+    if conflict := _cluster_conflict(settings, plugins) or _s3_conflict(settings):
         return [f"console.address: the server runs without the console, because {conflict}"]
     return []
 

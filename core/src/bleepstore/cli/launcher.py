@@ -18,6 +18,7 @@ from bleepstore._values import HashableValue
 from bleepstore.app.discovery import Plugins
 from bleepstore.app.new_store import check_served_folder, other_files_warnings
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
+from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.console_port import ConsolePort, bind_console
 from bleepstore.cli.options import (
     check_trial,
@@ -146,7 +147,9 @@ def _run(launcher: Launcher, loaded: Configuration, plugins: Plugins) -> int:
         note_address(settings, port)
         if launcher.writes_run_file:
             while_serving.enter_context(run_file(settings, port))
-        launcher.ready(settings, _banner(loaded, port, console, folder_lines))
+        cluster = cluster_spec(settings, plugins)
+        node_lines = [] if cluster is None else [*cluster.banner_lines(settings)]
+        launcher.ready(settings, _banner(loaded, port, console, folder_lines, node_lines))
 
     def read_again() -> Settings:
         return _read(launcher, launcher.sources())[0].settings
@@ -234,7 +237,9 @@ def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:
     return [*start_warnings(folder, database.parent)], lines
 
 
-def _banner(loaded: Configuration, port: int, console: ConsolePort, folder: Sequence[str]) -> list[str]:
+def _banner(
+    loaded: Configuration, port: int, console: ConsolePort, folder: Sequence[str], node: Sequence[str]
+) -> list[str]:
     settings, server = loaded.settings, loaded.settings.server
     endpoint = local_endpoint(server, port)
     region = "" if default_region(settings) == CLASSIC_REGION else f" --region {server.region}"
@@ -247,6 +252,7 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort, folder: Sequ
         *([f"  console     {shown}"] if (shown := console.url or console.problem) else ()),
         *(f"  data        {place}" for place in _data(settings)[: 1 if folder else None]),
         *folder,
+        *node,
         *_backup_lines(settings),
         *(
             ["  for tests   requests can be made to fail, and buckets can be aged"]

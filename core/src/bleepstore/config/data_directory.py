@@ -110,6 +110,11 @@ def _has_node_identity(database: Path) -> bool:
     return _exists(database.with_name(f"{database.name}-node"))
 
 
+def left_cluster_path(database: Path) -> Path:
+    """``cluster leave`` deletes the identity of a node. With this file, the next start finds its data."""
+    return database.with_name(f"{database.name}-left")
+
+
 def _with_path(settings: Settings, setting: str, path: Path) -> Settings:
     at, _, name = setting.rpartition(".")
     if at not in settings.sections:  # its plugin is not installed
@@ -159,7 +164,7 @@ def _database_of_earlier_node(settings: Settings, sqlite_path: Path) -> Path | N
     else:
         places = [USUAL[RAFT_PATH]]
     # The store of a single server has no identity, and must not become a part of the cluster by accident.
-    nodes = [place for place in places if _has_node_identity(place)]
+    nodes = [place for place in places if _has_node_identity(place) or _exists(left_cluster_path(place))]
     if _exists(sqlite_path):
         # A refused start can leave an identity without a database. That must not hide a store.
         nodes = [place for place in nodes if _exists(place)]

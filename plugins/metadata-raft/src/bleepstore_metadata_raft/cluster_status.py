@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -32,21 +33,29 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
     except LogUnavailable:
         replicated = None
     return {
-        "id": membership.me.id,
+        **store_status(writer, membership),
         "disk": writer.service.disk,
         "address": membership.me.address,
         "version": __version__,
         "in_service": writer.service.is_serving(clock()),
         "applied": writer.service.applied,
         "refusal": writer.refusal or writer.clocks.fault,
-        "members": [
-            {"id": member.id, "address": member.address, "in_service": membership.in_service(member.id)}
-            for member in membership.members
-        ],
         # Not in ``members``: older releases fail on an unknown value there.
         "draining": sorted(membership.draining),
         "sites": dump_sites(membership.sites),
         "log": replicated,
+    }
+
+
+def store_status(writer: LogWriter, membership: Membership) -> Answer:
+    """The part of this node's status that :func:`is_same_store` compares."""
+    return {
+        "id": membership.me.id,
+        "store": writer.replica.store_id,
+        "members": [
+            {"id": member.id, "address": member.address, "in_service": membership.in_service(member.id)}
+            for member in membership.members
+        ],
     }
 
 
@@ -83,6 +92,8 @@ class ClusterStatus:
     nodes: Sequence[NodeStatus]
     log: Mapping[str, Any] | None
     """The fields of :class:`~bleepstore_metadata_raft.log.LogStatus`, or None if the log does not answer."""
+    other_stores: Sequence[str] = ()
+    """The addresses of configured nodes that belong to another store. They are not in ``nodes``."""
 
     @property
     def serving(self) -> Sequence[Member]:
@@ -111,8 +122,36 @@ async def ask_status(client: Client, member: Member, path: str = "/status") -> A
     return answer
 
 
+async def ask_statuses(client: Client, addresses: Iterable[str]) -> dict[str, Answer]:
+    """The statuses of the nodes that answer, by address. A node answers once it has joined a store."""
+    answers: dict[str, Answer] = {}
+
+    async def ask(address: str) -> None:
+        with contextlib.suppress(StorageFault):
+            answers[address] = await ask_status(client, Member("", address))
+
+    await asyncio.gather(*map(ask, addresses))
+    return dict(sorted(answers.items()))
+
+
+def is_same_store(one: Answer, other: Answer) -> bool:
+    """Whether the statuses of two nodes show that they follow the same log.
+
+    The ids of their stores do not suffice: release 0.6 sends none, and copies of a store have the same id.
+    """
+
+    def node_ids(answer: Answer) -> set[str]:
+        return {answer["id"], *(member["id"] for member in answer["members"])}
+
+    store_ids = {answer["store"] for answer in (one, other) if "store" in answer}
+    return len(store_ids) <= 1 and not node_ids(one).isdisjoint(node_ids(other))
+
+
 async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStatus:
-    """Ask all known nodes, and those that they name. Raises StorageFault if none answers."""
+    """Ask all known nodes, and those that they name. Raises StorageFault if none answers.
+
+    The status describes the store of the first node that answers.
+    """
 
     async def ask(member: Member) -> Answer | StorageFault:
         try:
@@ -123,12 +162,16 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     answers: dict[str, Answer] = {}
     members: dict[str, Answer] = {}
     faults = []
+    other_stores = []
     asked: set[str] = set()
     while known := [member for member in known if member.address not in asked]:
         asked.update(member.address for member in known)
-        for answer in await asyncio.gather(*map(ask, known)):
+        for node, answer in zip(known, await asyncio.gather(*map(ask, known)), strict=True):
             if isinstance(answer, StorageFault):
                 faults.append(answer)
+                continue
+            if not is_same_store(answer, next(iter(answers.values()), answer)):
+                other_stores.append(node.address)
                 continue
             answers[answer["id"]] = answer
             if answer["in_service"] or not members:
@@ -148,4 +191,5 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
         )
         for id in sorted(answers.keys() | members.keys())
     ]
-    return ClusterStatus(nodes=nodes, log=next((a["log"] for a in answers.values() if a["log"]), None))
+    log = next((answer["log"] for answer in answers.values() if answer["log"]), None)
+    return ClusterStatus(nodes=nodes, log=log, other_stores=other_stores)

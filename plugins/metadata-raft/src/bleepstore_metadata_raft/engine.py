@@ -22,7 +22,7 @@ from bleepstore.objects.checksums import checksummer
 from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.command_queue import CommandQueue
 from bleepstore.sqlite.disk_reserve import DiskReserve
-from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.sqlite.engine import NO_WRITER, SqliteEngine
 from bleepstore.sqlite.schema import FEATURE_LEVEL
 from bleepstore.storage import Measure, StorageFault, Unavailable
 
@@ -36,9 +36,11 @@ from bleepstore_metadata_raft.key_requests import ask_to_unwrap
 from bleepstore_metadata_raft.last_contact import Contact, is_recent
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.log_entry import store_task_command
-from bleepstore_metadata_raft.log_kinds import make_log, refuses
+from bleepstore_metadata_raft.log_kinds import refuses
 from bleepstore_metadata_raft.log_recovery import LogRecovery
 from bleepstore_metadata_raft.log_retention import Retention
+from bleepstore_metadata_raft.log_role import LogPlan, LogRole
+from bleepstore_metadata_raft.log_start import LogStart
 from bleepstore_metadata_raft.log_zones import LogZones
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
@@ -56,6 +58,8 @@ from bleepstore_metadata_raft.replica import CLUSTER, DIVERGED, NODE, Replica
 from bleepstore_metadata_raft.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.start_check import INTERVAL, StartCheck
+from bleepstore_metadata_raft.start_wait import StartWait
+from bleepstore_metadata_raft.stored_node import stored_node
 from bleepstore_metadata_raft.writer import LogWriter
 
 SYNC_INTERVAL = 10.0
@@ -94,6 +98,7 @@ class RaftEngine(SqliteEngine):
         """The configured nodes, until the log says who has joined."""
         self._identity: Identity | None = None
         self._log: Log | None = None
+        self._log_plan: LogPlan | None = None
         self._roster = Roster()
         """The roster of the replica. If another process follows the log, it is read from the database."""
         self._last_membership: tuple[object, ...] | None = None
@@ -120,7 +125,8 @@ class RaftEngine(SqliteEngine):
         # machine and blocks the event loop, and all nodes would wait for this one after it has entered
         # service.
         checksummer("CRC32C")
-        me = Member(self.membership.me.id, await self._discovery.own_address())
+        address = await self._discovery.own_address(lambda: stored_node(self._path).members.values())
+        me = Member(self.membership.me.id, address)
         self.membership.introduce(me)
         await super().start()
         node = json.loads(await self._read_note(NODE))
@@ -133,6 +139,15 @@ class RaftEngine(SqliteEngine):
             await self._read_members()
         await self._share_last_contact()
         self._polling = asyncio.create_task(self._poll(), name="members")
+
+    async def _find_writer(self) -> None:
+        """At the start, wait for as long as the process with the writer role waits for the other nodes."""
+        while True:
+            try:
+                return await super()._find_writer()
+            except MetadataBusy as error:
+                if self._polling is not None or str(error) != NO_WRITER:
+                    raise
 
     async def _share_last_contact(self) -> None:
         """Share with all processes of this node the time since which it may lack writes."""
@@ -175,6 +190,15 @@ class RaftEngine(SqliteEngine):
     def log(self) -> Log | None:
         """The log, in the process with the writer role."""
         return self._log
+
+    @property
+    def log_role(self) -> LogRole | None:
+        """The role of this node if NATS keeps the log, in the process with the writer role."""
+        return None if self._log_plan is None else self._log_plan.role
+
+    async def other_addresses(self) -> set[str]:
+        """The addresses of the other members and of the configured peers."""
+        return await self._discovery.others(self.membership)
 
     @property
     def disk_fault(self) -> str:
@@ -283,15 +307,21 @@ class RaftEngine(SqliteEngine):
         if self._polling is None:  # the other nodes may have written since the last run of this one
             self._horizon.current_at = self._horizon.lease_end = 0
         self._identity = identity(identity_path(self._path), self._cluster.node_id)
-        others = partial(self._discovery.others, self.membership)
+        await self._discovery.find_own_entries()
+        others = self.other_addresses
         if self._start_check is None:
             refuses_password = partial(refuses, self._cluster)
             self._start_check = StartCheck(self.client, self._identity, others, refuses_password)
         await self._start_check.check(asks_itself=self._polling is None)
         if self._log is None:
-            self._log = await make_log(
-                self._cluster, self._identity, self._path, self._discovery, self.client
-            )
+            self._log, self._log_plan = await LogStart(
+                cluster=self._cluster,
+                identity=self._identity,
+                database=self._path,
+                client=self.client,
+                discovery=self._discovery,
+                start_check=self._start_check,
+            ).make_log()
             await self._log.start()
         if self._polling is None:
             writer = await open_or_set_aside(self._path, super()._open_writer, self._start_check)
@@ -316,12 +346,22 @@ class RaftEngine(SqliteEngine):
     async def _join(self, writer: LogWriter, start_check: StartCheck) -> None:
         """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
         joining = asyncio.create_task(writer.joined(), name="joining")
+        wait = StartWait()
         try:
             while not (await asyncio.wait((joining,), timeout=INTERVAL))[0]:
                 await start_check.check(asks_itself=self._polling is None)
+                if not writer.replica.joined:
+                    wait.report(await self._awaited_by_new_node())
             joining.result()
         finally:
             joining.cancel()
+
+    async def _awaited_by_new_node(self) -> str:
+        if self._cluster.log == "postgres":
+            return "it has not read the log in PostgreSQL yet"
+        peers = ", ".join(sorted(await self.other_addresses()) or self._cluster.peers)
+        needs = "three nodes" if self.log_role is LogRole.CLUSTERED else "the node that keeps it"
+        return f"it has not read the cluster's log yet, which needs {needs}; its peers are {peers or 'none'}"
 
     def _make_writer(
         self, connection: sqlite3.Connection, reserve: DiskReserve, checkpoints: Checkpoints
@@ -364,6 +404,7 @@ class RaftEngine(SqliteEngine):
             changed=changed,
             empty_log=checkpoints.empty_log,
             failed=failed,
+            may_found=self._log_plan is None or self._log_plan.may_found,
         )
         writer.service.earlier_runs.update(
             name for (name,) in connection.execute("SELECT name FROM log_writers")
@@ -371,8 +412,7 @@ class RaftEngine(SqliteEngine):
         return writer
 
     async def _fetch(self, *, wait: bool) -> Path:
-        others = await self._discovery.others(self.membership)
-        return await fetch_copy(self.client, others, self._path, wait=wait)
+        return await fetch_copy(self.client, await self.other_addresses(), self._path, wait=wait)
 
     def copy(self, *, of_new_log: bool = False) -> AsyncIterator[bytes]:
         """A copy of this node's database for another node. Raises Unavailable if it may be old.

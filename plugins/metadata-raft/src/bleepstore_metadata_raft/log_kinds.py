@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import hmac
 from collections.abc import Iterable
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
-from bleepstore.storage import StorageFault
 
-from bleepstore_metadata_raft.cluster_status import cluster_status
+from bleepstore_metadata_raft.cluster_status import ask_statuses
 from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.log import Generation, Log
+from bleepstore_metadata_raft.log import Log, LogUnavailable
+from bleepstore_metadata_raft.log_role import LogPlan, LogRole, log_folder
 from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.nats_connection import refuses_password
+from bleepstore_metadata_raft.nats_connection import close, connect, refuses_password, server_info
 from bleepstore_metadata_raft.nats_log import NatsLog
 from bleepstore_metadata_raft.nats_quorum import MetaGroup
 from bleepstore_metadata_raft.nats_server import USER, NatsCluster, NatsServer
@@ -28,43 +30,34 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 NO_DRIVER = "cluster.log: postgres needs a driver; run pip install asyncpg"
 
 
-async def make_log(
-    cluster: ClusterSettings, identity: Identity, database: Path, discovery: Discovery, client: Client
-) -> Log:
-    """The log of a configuration, not yet started. Raises MetadataFailed."""
-    generation = stored_generation(database)
-    if cluster.log == "postgres":
-        try:
-            from bleepstore_metadata_raft.postgres_log import PostgresLog
-        except ModuleNotFoundError:
-            raise MetadataFailed(NO_DRIVER) from None
-        log = PostgresLog(cluster.dsn.reveal())
-        log.generation = generation
-        return log
-    return await _nats_log(cluster, identity, log_folder(database), discovery, client, generation)
+def postgres_log(cluster: ClusterSettings, database: Path) -> Log:
+    """The log in PostgreSQL, not yet started. Raises MetadataFailed."""
+    try:
+        from bleepstore_metadata_raft.postgres_log import PostgresLog
+    except ModuleNotFoundError:
+        raise MetadataFailed(NO_DRIVER) from None
+    log = PostgresLog(cluster.dsn.reveal())
+    log.generation = stored_generation(database)
+    return log
 
 
-def log_folder(database: Path) -> Path:
-    """The directory for the files of the log on the node with this database."""
-    return database.with_name(f"{database.name}-log")
-
-
-async def _nats_log(
+async def nats_log(
     cluster: ClusterSettings,
     identity: Identity,
-    folder: Path,
+    database: Path,
+    plan: LogPlan,
     discovery: Discovery,
     client: Client,
-    generation: Generation,
-) -> NatsLog:
-    """Every node runs a NATS server. Three or five of them keep the log, and of one or two only the first."""
+) -> Log:
+    """The log in NATS, not yet started. Raises MetadataFailed."""
     membership, me = client.membership, Member(identity.id, client.membership.me.address)
+    generation = stored_generation(database)
     password = _password(cluster)
     tls = nats_tls(cluster)
     host, port = split_address(cluster.bind_addr)
     make_server = partial(
         NatsServer,
-        folder,
+        log_folder(database),
         name=identity.full,
         host="0.0.0.0" if host in ANY else host,
         port=port + 1,
@@ -73,47 +66,71 @@ async def _nats_log(
         generation=generation.number,
     )
     make = partial(NatsLog, password=password, tls=tls, generation=generation)
+    mine = _own_server(cluster)
+    if plan.role is LogRole.KEEPER:
+        return make([mine], copies=1, server=make_server())
+
+    others = sorted(await discovery.others(membership))
+    if plan.role is LogRole.CLIENT:
+        # The keeper may get another address, and a peer may keep the log of another store.
+        addresses = dict.fromkeys((*plan.keepers.values(), *others))
+        return make([_beside(address, 1) for address in addresses], copies=1, server_names=plan.keepers)
 
     async def routes() -> set[str]:
         # Without routes a server would start a log of its own. With a route to itself it waits for others.
         others = await discovery.others(membership) or {membership.me.address}
         return {_beside(address, 2) for address in others}
 
-    others = await discovery.others(membership)
-    servers = sorted(_beside(address, 1) for address in others)
-    mine = _own_server(cluster)
-    if discovery.is_small:
-        if servers and servers[0] < _beside(membership.me.address, 1):
-            return make(servers, copies=1)
-        return make([mine], copies=1, server=make_server())
-    joins = await _exists(client, others)
+    joins = bool(await ask_statuses(client, others))
 
     def keeps() -> bool:
         return not joins or (membership.number > 0 and me in membership.members)
 
     server = make_server(cluster=NatsCluster(advertise=_beside(me.address, 2), routes=routes, keeps=keeps))
-    return make([mine, *servers], copies=3, server=server)
+    return make([mine, *(_beside(address, 1) for address in others)], copies=3, server=server)
 
 
-def meta_group(cluster: ClusterSettings) -> MetaGroup | None:
-    """The NATS servers of all nodes. ``None`` if PostgreSQL or a single server keeps the log."""
-    if cluster.log != "nats" or Discovery(cluster).is_small:
-        return None
+def meta_group(cluster: ClusterSettings) -> MetaGroup:
+    """The NATS servers of all nodes, for a node with the role ``CLUSTERED``."""
     return MetaGroup(_own_server(cluster), _password(cluster), nats_tls(cluster))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogServer:
+    """The NATS server of another node."""
+
+    name: str
+    """``Identity.full`` of the node."""
+    address: str
+    """``host:port`` of the node's internal HTTP."""
+    is_clustered: bool
+
+    def plan_to_join(self) -> LogPlan:
+        if self.is_clustered:
+            return LogPlan(LogRole.CLUSTERED)
+        return LogPlan(LogRole.CLIENT, keepers={self.name: self.address})
+
+
+async def find_log_servers(cluster: ClusterSettings, addresses: Iterable[str]) -> list[LogServer]:
+    """The NATS servers that answer on the nodes at these addresses."""
+
+    async def find(address: str) -> LogServer | None:
+        server = _beside(address, 1)
+        try:
+            client = await connect((server,), user=USER, password=_password(cluster), tls=nats_tls(cluster))
+        except LogUnavailable:
+            return None
+        info = server_info(client)
+        await close(client)
+        return LogServer(name=info["server_name"], address=address, is_clustered="cluster" in info)
+
+    servers = await asyncio.gather(*map(find, sorted(addresses)))
+    return [server for server in servers if server is not None]
 
 
 def _own_server(cluster: ClusterSettings) -> str:
     host, port = split_address(cluster.bind_addr)
     return f"{'127.0.0.1' if host in ANY else host}:{port + 1}"
-
-
-async def _exists(client: Client, addresses: Iterable[str]) -> bool:
-    """Whether the cluster already exists. Nodes that have not joined a cluster do not answer."""
-    try:
-        await cluster_status(client, [Member("", address) for address in addresses])
-    except StorageFault:
-        return False
-    return True
 
 
 def _beside(address: str, by: int) -> str:

@@ -13,7 +13,9 @@ from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Routes, as_json
 from bleepstore_metadata_raft.log import LogUnavailable
 from bleepstore_metadata_raft.log_kinds import meta_group
+from bleepstore_metadata_raft.log_role import LogRole
 from bleepstore_metadata_raft.nats_quorum import Quorum
+from bleepstore_metadata_raft.node_identity import id_of
 
 MIN_MEMBERS = 3
 """With fewer members, the servers of former ones are not removed: see ``NatsLog.adapt_copies``."""
@@ -25,7 +27,7 @@ log = logging.getLogger("bleepstore.cluster")
 def first_step(quorum: Quorum, members: int) -> str:
     """What the operator must do before a rescue. Empty if nothing is missing."""
     if quorum.silent:
-        return f"start or remove these nodes: {', '.join(name.rpartition('-')[0] for name in quorum.silent)}"
+        return f"start or remove these nodes: {', '.join(map(id_of, quorum.silent))}"
     return "add nodes until the cluster has three" if members < MIN_MEMBERS else ""
 
 
@@ -48,7 +50,8 @@ class LogRescue:
     def __init__(self, services: Services) -> None:
         assert isinstance(services.metadata, RaftEngine)
         self._engine = services.metadata
-        self._group = meta_group(services.settings.sections["cluster"])
+        is_clustered = self._engine.log_role is LogRole.CLUSTERED
+        self._group = meta_group(services.settings.sections["cluster"]) if is_clustered else None
         self.routes: Routes = {("GET", "/quorum"): self._state, ("POST", "/quorum"): self._rescue}
 
     @property

@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from bleepstore.turns import is_set_within
@@ -56,11 +56,14 @@ class NatsConnection:
         stream: str,
         subject: str,
         receive: Callable[[Msg], None],
+        server_names: Collection[str] = (),
     ) -> None:
         """``servers``: ``host:port``, the node's own first. ``stream``: the log; a server is usable if it
         answers requests for this stream. ``receive`` gets the messages that others publish on ``subject``.
+        ``server_names``: if it is not empty, servers with other names are not used.
         """
         self._servers = servers
+        self._server_names = server_names
         self.user = user
         self._password = password
         self._tls = tls
@@ -192,6 +195,9 @@ class NatsConnection:
         client = await connect(
             (server,), user=self.user, password=self._password, tls=self._tls, closed_cb=closed
         )
+        if self._server_names and server_info(client)["server_name"] not in self._server_names:
+            await close(client)
+            raise LogUnavailable(f"{server} keeps the log of another store")
         try:
             await client.subscribe(self._subject, cb=receive)
         except FAULTS as error:
@@ -238,6 +244,11 @@ async def connect(
         else:
             return client
     raise LogUnavailable(repr(fault)) from fault
+
+
+def server_info(client: Client) -> Mapping[str, Any]:
+    """The greeting of the client's server: see https://docs.nats.io/reference/protocols/client#info."""
+    return client._server_info
 
 
 async def refuses_password(server: str, *, user: str, password: str, tls: NatsTls | None = None) -> bool:

@@ -28,6 +28,7 @@ from bleepstore_metadata_raft.nats_connection import FAULTS, NatsConnection, clo
 from bleepstore_metadata_raft.nats_greeting import TlsWatch
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER, NatsServer, user_of
 from bleepstore_metadata_raft.nats_tls import NatsTls
+from bleepstore_metadata_raft.node_identity import id_of
 from bleepstore_metadata_raft.sent_entries import SentEntries
 
 STREAM = "bleepstore"
@@ -74,11 +75,13 @@ class NatsLog(Log):
         tls: NatsTls | None = None,
         copies: int,
         server: NatsServer | None = None,
+        server_names: Collection[str] = (),
         generation: Generation = Log.generation,
     ) -> None:
         """``servers``: ``host:port``, the node's own first. ``copies``: initial number of copies of the log.
 
         ``server``: the NATS server of this node, which runs from :meth:`start` to :meth:`stop`.
+        ``server_names``: see :class:`NatsConnection`.
         """
         self.generation = generation
         self._server = server
@@ -102,6 +105,7 @@ class NatsLog(Log):
             stream=STREAM,
             subject=ALL,
             receive=self._receive_any,
+            server_names=server_names,
         )
         self._receive: Callable[[bytes], None] = lambda message: None
         self._last = 0
@@ -272,7 +276,9 @@ class NatsLog(Log):
         except FAULTS as error:
             answer = {"error": f"{error!r}; this needs NATS 2.15 or later"}
         if not answer.get("success"):
-            logger.warning("the copy of the log on %s cannot be moved: %s", _id(member), answer.get("error"))
+            logger.warning(
+                "the copy of the log on %s cannot be moved: %s", id_of(member), answer.get("error")
+            )
         return bool(answer.get("success"))
 
     async def status(self) -> LogStatus:
@@ -282,16 +288,19 @@ class NatsLog(Log):
         except FAULTS as error:
             raise LogUnavailable(repr(error)) from error
         cluster = info.cluster
-        leader = _id((cluster and cluster.leader) or "")
+        leader = id_of((cluster and cluster.leader) or "")
         others = (cluster and cluster.replicas) or ()
         return LogStatus(
             first=info.state.first_seq,
             last=info.state.last_seq,
             size=info.state.bytes,
             leader=leader,
-            members=(leader, *(_id(str(peer.name)) for peer in others if peer.current and not peer.offline)),
+            members=(
+                leader,
+                *(id_of(str(peer.name)) for peer in others if peer.current and not peer.offline),
+            ),
             copies=info.config.num_replicas or 1,
-            keepers=(leader, *(_id(str(peer.name)) for peer in others if _answers(peer))) if leader else (),
+            keepers=(leader, *(id_of(str(peer.name)) for peer in others if _answers(peer))) if leader else (),
         )
 
     async def follow(self, after: int) -> AsyncIterator[Sequence[tuple[int, bytes]]]:
@@ -392,11 +401,6 @@ class NatsLog(Log):
 def _answers(peer: PeerInfo) -> bool:
     """Whether the leader has just heard from a server. If it never has, ``active`` is 0."""
     return bool(not peer.offline and (peer.current or peer.active) and (peer.active or 0) < SERVER_SILENCE)
-
-
-def _id(name: str) -> str:
-    """The id of the node that a server belongs to: see ``Identity.full``."""
-    return name.rpartition("-")[0]
 
 
 def peer_id(name: str) -> str:

@@ -76,11 +76,6 @@ CLUSTER = """cluster {{
   ping_max: {ping_max}
 {tls}}}
 """
-KEPT_ALONE = (
-    "{folder}: this log belongs to a cluster of one or two nodes, and a larger cluster needs a new one; to "
-    "keep the data, run `bleepstore cluster export DIR` with the old configuration, and start this node "
-    "with DIR"
-)
 
 log = logging.getLogger("bleepstore.cluster")
 
@@ -116,8 +111,6 @@ class NatsServer:
 
         Without ``cluster``, the server keeps the log alone. Raises MetadataFailed.
         """
-        if cluster is not None and (alone := next(folder.absolute().glob("alone*"), None)):
-            raise MetadataFailed(KEPT_ALONE.format(folder=alone))
         self._folder = folder
         self._program = _program()
         self._cluster = cluster

@@ -1,28 +1,51 @@
-"""Finds the addresses of the other nodes, before the log contains them and after they have changed.
+"""Finds the address of this node and those of the others, before the log has them and after they changed.
 
 ========== =========================================================================================
 ``static`` ``cluster.peers`` contains all nodes with which the cluster starts
 ``dns``    each name in ``cluster.peers`` has several addresses, and is resolved repeatedly
 ``gossip`` ``cluster.peers`` contains some nodes; one that answers is enough, as members know all others
 ========== =========================================================================================
+
+``cluster.peers`` may name this node too. That name need not resolve to the address that others use: Debian
+maps the machine's own name to 127.0.1.1 (https://www.debian.org/doc/manuals/debian-reference/ch05.en.html).
 """
 
 from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
+from ipaddress import ip_address
 
 from bleepstore.settings import ConfigError
 
 from bleepstore_metadata_raft.membership import Membership
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.start_wait import StartWait
 
 ANY = ("", "0.0.0.0", "[::]")
 """Hosts in ``cluster.bind_addr`` at which other nodes cannot connect."""
-ANY_PREFIXES = tuple(f"{host}:" for host in ANY)
-FEW = 3
-"""With fewer nodes than this, only one of them keeps the log."""
+RESOLVE_TIMEOUT = 2.0
+"""Seconds in which a name must resolve. A connection to a node does not wait longer either."""
+
+NO_PEERS = "cluster.bind_addr: must have a host if cluster.peers is empty; set one of them"
+WILDCARD_PEER = "cluster.peers: {peer} does not name a machine; write the name or address of the node"
+LOOPBACK_BIND = (
+    "cluster.bind_addr: {host} is {ip} on this machine, where the node at {peer} cannot reach it; use "
+    "0.0.0.0:{port} or an address of the network"
+)
+LOOPBACK_PEER = (
+    "cluster.peers: {host} is {ip} on this machine, but is neither its host name nor its cluster.node_id; "
+    "correct the name in /etc/hosts, or remove it from cluster.peers if it means this node"
+)
+SEVERAL_MACHINES = (
+    "cluster.peers: {host} has addresses of this machine and of others; list each node, or set "
+    "cluster.discovery: dns"
+)
+SAME_PORT = (
+    "cluster.peers: {peers} all lead to this node, which listens on {bind_addr}; give each node on this "
+    "machine its own address or port in cluster.bind_addr"
+)
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -38,63 +61,171 @@ def join_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
 
 
-async def _resolve(address: str) -> list[str]:
-    """All addresses of ``host:port``. Empty if the name cannot be resolved."""
+async def resolve(address: str) -> list[str]:
+    """The IP addresses of the host in ``host:port``, IPv4 first. Empty if the name does not resolve."""
     host, port = split_address(address)
+    if host in ANY:  # a connection to it reaches this machine
+        return ["127.0.0.1"]
+    loop = asyncio.get_running_loop()
     try:
-        addresses = await asyncio.get_running_loop().getaddrinfo(
-            host.strip("[]"), port, type=socket.SOCK_DGRAM
-        )
-    except socket.gaierror:
+        async with asyncio.timeout(RESOLVE_TIMEOUT):
+            records = await loop.getaddrinfo(host.strip("[]"), port, type=socket.SOCK_DGRAM)
+    except (socket.gaierror, UnicodeError, TimeoutError):
         return []
-    return sorted({join_address(str(sockaddr[0]), port) for *_, sockaddr in addresses})
+    ips = {str(sockaddr[0]) for *_, sockaddr in records}
+    # A link-local IPv6 address is useless without its interface.
+    usable = [ip for ip in ips if not (_is_ipv6(ip) and ip_address(ip).is_link_local)]
+    return sorted(usable, key=lambda ip: (_is_ipv6(ip), ip))
+
+
+async def _resolve_all(addresses: Iterable[str]) -> dict[str, list[str]]:
+    unique = list(dict.fromkeys(addresses))
+    return dict(zip(unique, await asyncio.gather(*map(resolve, unique)), strict=True))
+
+
+def _is_ipv6(ip: str) -> bool:
+    return ":" in ip
+
+
+def _is_loopback(ip: str) -> bool:
+    return ip_address(ip).is_loopback
+
+
+def _source_ip(destination: str) -> str | None:
+    """The IP address from which this machine reaches another one. ``None`` if it has no route."""
+    family = socket.AF_INET6 if _is_ipv6(destination) else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((destination, 9))  # sends nothing, so any port will do
+            return str(probe.getsockname()[0])
+    except OSError:
+        return None
+
+
+def _is_local(ip: str) -> bool:
+    """Whether an IP address belongs to this machine."""
+    return _is_loopback(ip) or _source_ip(ip) == ip
 
 
 class Discovery:
     """Finds nodes with the settings of one node."""
 
     def __init__(self, cluster: ClusterSettings) -> None:
-        self._bind_addr = cluster.bind_addr
-        self._peers = cluster.peers
-        self._resolves = cluster.discovery == "dns"
-        own = () if cluster.bind_addr.startswith(ANY_PREFIXES) else (cluster.bind_addr,)
-        self.is_small = cluster.discovery == "static" and len({*own, *cluster.peers}) < FEW
-        """Whether only one node keeps the log: the first one by address."""
+        self._cluster = cluster
+        self._host, self._port = split_address(cluster.bind_addr)
+        self._bound_ips: list[str] = []
+        """The IP addresses of the host in ``cluster.bind_addr``, if it has one."""
+        self._own_entries: set[str] = set()
+        """The entries of ``cluster.peers`` that lead to this node."""
 
-    async def own_address(self) -> str:
-        """The address of this node for the others.
+    async def own_address(self, former_members: Callable[[], Iterable[str]] = tuple) -> str:
+        """The address of this node for the others. Raises ConfigError.
 
-        It is ``bind_addr``. If that has no host, it is the local address of a connection to a peer. Raises
-        ConfigError if no peer can be reached.
+        It is ``bind_addr``. If that has no host, it is the local address of a connection to a peer, and the
+        call waits until it finds one. ``former_members``: the addresses in the node's database.
         """
-        host, port = split_address(self._bind_addr)
-        if host not in ANY:
-            return self._bind_addr
-        for peer in self._peers:
-            for address in await _resolve(peer):
-                to, at = split_address(address)
-                family = socket.AF_INET6 if to.startswith("[") else socket.AF_INET
-                with socket.socket(family, socket.SOCK_DGRAM) as probe:
-                    try:
-                        probe.connect((to.strip("[]"), at))  # sends nothing
-                    except OSError:
-                        continue
-                    return join_address(probe.getsockname()[0], port)
-        raise ConfigError(
-            "cluster.bind_addr: this node cannot find out its own address, because no host in cluster.peers "
-            "can be resolved; correct cluster.peers, or set the host here"
-        )
+        if self._host not in ANY:
+            return self._cluster.bind_addr
+        wait = StartWait()
+        while True:
+            peers = await _resolve_all(self._cluster.peers)
+            if ip := self._network_ip(peers):
+                return join_address(ip, self._port)
+            # Docker does not resolve the names of stopped containers, and a member starts without them.
+            members = await _resolve_all(former_members())
+            if not peers and not members:
+                raise ConfigError(NO_PEERS)
+            missing = [peer for peer, ips in peers.items() if not ips or not all(map(_is_loopback, ips))]
+            ip = self._network_ip(members)
+            if ip is None and (members or not missing):  # all nodes are on this machine
+                ip = next(iter(self._source_ips(peers | members)), None)
+            if ip is not None:
+                return join_address(ip, self._port)
+            await wait.pause(f"no address or no route is known for {', '.join(missing or members)}")
+
+    def _network_ip(self, nodes: Mapping[str, list[str]]) -> str | None:
+        return next((ip for ip in self._source_ips(nodes) if not _is_loopback(ip)), None)
+
+    def _source_ips(self, nodes: Mapping[str, list[str]]) -> list[str]:
+        """The IP addresses from which this machine reaches these nodes, the best first."""
+        sources = [source for ips in nodes.values() for ip in ips if (source := _source_ip(ip))]
+        if self._host:  # 0.0.0.0 and [::] each listen on one family
+            sources.sort(key=lambda ip: _is_ipv6(ip) != _is_ipv6(self._host))
+        return sources
+
+    async def find_own_entries(self) -> dict[str, list[str]]:
+        """Find the entries of ``cluster.peers`` that lead to this node. Returns the IP addresses of all."""
+        peers = await _resolve_all(self._cluster.peers)
+        if peers and self._host not in ANY:
+            self._bound_ips = await resolve(self._cluster.bind_addr)
+        self._own_entries = {peer for peer, ips in peers.items() if self._leads_here(peer, ips)}
+        return peers
+
+    def _leads_here(self, peer: str, ips: list[str]) -> bool:
+        if not ips or split_address(peer)[1] != self._port:
+            return False
+        if self._host in ANY:
+            return all(map(_is_local, ips))
+        if set(ips) & set(self._bound_ips):
+            return True
+        # A node on a network address has no peers on loopback addresses, so this is its own name.
+        return all(map(_is_loopback, ips)) and not all(map(_is_loopback, self._bound_ips))
+
+    async def check_new_node(self) -> list[str]:
+        """Return the names that do not resolve yet. Raises ConfigError for addresses that cannot work.
+
+        Members are not checked, because they must start as they did before.
+        """
+        peers = await self.find_own_entries()
+        unresolved = [peer for peer, ips in peers.items() if not ips]
+        if peers and self._host not in ANY and not self._bound_ips:
+            unresolved.append(self._cluster.bind_addr)
+        for peer, ips in peers.items():
+            if ips:
+                self._check_peer(peer, ips)
+        if len(peers) > 1 and self._own_entries == peers.keys():
+            raise ConfigError(SAME_PORT.format(peers=", ".join(peers), bind_addr=self._cluster.bind_addr))
+        return unresolved
+
+    def _check_peer(self, peer: str, ips: list[str]) -> None:
+        host = split_address(peer)[0]
+        if host in ANY:
+            raise ConfigError(WILDCARD_PEER.format(peer=peer))
+        local = [ip for ip in ips if _is_local(ip)]
+        listens_on_loopback = bool(self._bound_ips) and all(map(_is_loopback, self._bound_ips))
+        if listens_on_loopback and not local:
+            own = {"host": self._host, "ip": self._bound_ips[0], "port": self._port}
+            raise ConfigError(LOOPBACK_BIND.format(**own, peer=peer))
+        if self._cluster.discovery == "static" and local and local != ips:
+            raise ConfigError(SEVERAL_MACHINES.format(host=host))
+        # A cloned machine often keeps the line of the original in /etc/hosts, and would not count that node.
+        is_own_by_loopback = peer in self._own_entries and _is_loopback(ips[0]) and not listens_on_loopback
+        if is_own_by_loopback and host.strip("[]") not in ips and not self._is_own_name(host):
+            raise ConfigError(LOOPBACK_PEER.format(host=host, ip=ips[0]))
+
+    def _is_own_name(self, host: str) -> bool:
+        def first_label(name: str) -> str:
+            return name.partition(".")[0].lower()
+
+        own_names = ("localhost", socket.gethostname(), self._cluster.node_id)
+        return first_label(host) in map(first_label, own_names)
 
     async def others(self, membership: Membership) -> set[str]:
         """Addresses of the other nodes: the configured ones, and those of all members.
 
         The configured ones may be outdated, for example if a node was down while others were replaced.
         """
-        known = {*await self._configured(), *(member.address for member in membership.members)}
-        return known - {membership.me.address}
+        # Until the log has named the members, these are the entries of ``cluster.peers``.
+        members = {member.address for member in membership.members}
+        known = {*await self._configured(), *members}
+        return known - self._own_entries - {membership.me.address}
 
     async def _configured(self) -> Iterable[str]:
-        if not self._resolves:
-            return self._peers
-        resolved = await asyncio.gather(*map(_resolve, self._peers))
-        return dict.fromkeys(address for addresses in resolved for address in addresses)
+        if self._cluster.discovery != "dns":
+            return self._cluster.peers
+        return [
+            join_address(ip, split_address(peer)[1])
+            for peer, ips in (await _resolve_all(self._cluster.peers)).items()
+            for ip in ips
+            if not self._leads_here(peer, [ip])
+        ]

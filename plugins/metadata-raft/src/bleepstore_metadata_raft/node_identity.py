@@ -45,6 +45,11 @@ class Identity:
         return f"{self.id}-{self.disk}"
 
 
+def id_of(name: str) -> str:
+    """The id in a value of :attr:`Identity.full`."""
+    return name.rpartition("-")[0]
+
+
 def identity_path(database: Path) -> Path:
     """The file with the identity of the node that has this database."""
     return database.with_name(f"{database.name}-node")

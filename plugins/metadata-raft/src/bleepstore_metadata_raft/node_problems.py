@@ -16,6 +16,7 @@ from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.log_problems import server_problems, stop_problems
 from bleepstore_metadata_raft.log_rescue import LogRescue
+from bleepstore_metadata_raft.log_role import MIN_CLUSTERED, LogRole
 from bleepstore_metadata_raft.membership import Membership
 from bleepstore_metadata_raft.node_messages import NO_QUORUM
 from bleepstore_metadata_raft.writer import LogWriter
@@ -38,10 +39,13 @@ async def service_problems(services: Services) -> Iterable[Problem]:
     ]
     problems += server_problems(engine.log)
     if not problems and writer.service.is_out:
-        text = "The node is out of service: it refuses writes, and its metadata may be old."
-        remedy = "It returns when it has caught up. If it does not, check its load, disk and network."
+        text = "The node is out of service, and its metadata may be old. It refuses writes while it lags."
+        remedy = (
+            "It returns when it has kept up with the log for at most 30 seconds. If it does not, check its "
+            "load, disk and network."
+        )
         problems.append(Problem(kind="node-out-of-service", severity="warning", text=text, remedy=remedy))
-    return problems
+    return [*problems, *_single_copy(engine)]
 
 
 def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
@@ -82,6 +86,21 @@ def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
             severity="critical",
             text=f"The cluster's log does not answer, so the node refuses writes: {writer.standstill}.",
             remedy=remedy if writer.standstill == NO_QUORUM else "Free or repair the disks of these nodes.",
+        )
+
+
+def _single_copy(engine: RaftEngine) -> Iterator[Problem]:
+    """The keeper reports this, because the command in the remedy gets the paths of the reporting node."""
+    members, me = engine.membership.members, engine.membership.me.id
+    if engine.log_role is LogRole.KEEPER and len(members) >= MIN_CLUSTERED:
+        yield Problem(
+            kind="log-single-copy",
+            severity="warning",
+            text=f"The cluster has {len(members)} nodes, but only {me} keeps its log. If this node fails, "
+            "all writes stop.",
+            remedy=f"Stop the other nodes, and then {me}. On {me}, run `bleepstore cluster leave DIR`. On "
+            "the other nodes, move metadata.db and all files and folders named metadata.db-* to another "
+            "place. Then start all nodes, each with all others in cluster.peers.",
         )
 
 

@@ -62,21 +62,26 @@ def build(context: Context) -> MetadataEngine:
 
 
 class RaftSpec(MetadataSpec):
-    """The core calls these methods before it binds its ports: see ``bleepstore.cli.cluster_spec``."""
+    """The core calls these methods at the start of a server: see ``bleepstore.cli.cluster_spec``."""
 
     def check(self, settings: Settings) -> Iterable[str]:
         from bleepstore_metadata_raft.internal_http.tls import check_tls, tls_warnings
-        from bleepstore_metadata_raft.settings_check import check_cluster
+        from bleepstore_metadata_raft.settings_check import check_cluster, peer_warnings
 
         check_cluster(settings)
         cluster: ClusterSettings = settings.sections["cluster"]
         check_tls(cluster)
-        return tls_warnings(cluster)
+        return [*peer_warnings(cluster), *tls_warnings(cluster)]
 
     def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
         from bleepstore_metadata_raft.node_ports import port_conflict
 
         return port_conflict(settings, host, port, is_default=is_default)
+
+    def banner_lines(self, settings: Settings) -> Iterable[str]:
+        from bleepstore_metadata_raft.node_banner import banner_lines
+
+        return banner_lines(settings)
 
 
 class RaftPlugin:
@@ -118,11 +123,13 @@ class RaftPlugin:
         from bleepstore_metadata_raft.files.tasks import file_problems
         from bleepstore_metadata_raft.internal_http.tls import certificate_check
         from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
+        from bleepstore_metadata_raft.other_stores import other_store_problems
         from bleepstore_metadata_raft.site_problems import site_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
+            ProblemCheck(name="stores of the peers", run=other_store_problems),
             ProblemCheck(name="copies of files", run=file_problems),
             ProblemCheck(name="weights and zones", run=site_problems),
         ]

@@ -138,7 +138,7 @@ class Replica:
         self._load()
 
     def _read_note(self, name: str) -> Any:
-        return _read_note(self._connection, name)
+        return read_note(self._connection, name)
 
     def _write_note(self, name: str, value: Any) -> None:
         self._connection.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (name, json.dumps(value)))
@@ -369,9 +369,9 @@ def stored_generation(database: Path) -> Generation:
 
 
 def _read_generation(connection: sqlite3.Connection) -> Generation:
-    return Generation(**_read_note(connection, GENERATION) or {})
+    return Generation(**read_note(connection, GENERATION) or {})
 
 
-def _read_note(connection: sqlite3.Connection, name: str) -> Any:
+def read_note(connection: sqlite3.Connection, name: str) -> Any:
     row = connection.execute("SELECT value FROM notes WHERE name = ?", (name,)).fetchone()
     return None if row is None else json.loads(row[0])

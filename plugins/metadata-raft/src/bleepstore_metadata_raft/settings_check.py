@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from importlib.util import find_spec
 
 from bleepstore.settings import ConfigError, Settings
 
-from bleepstore_metadata_raft.node_discovery import ANY, split_address
+from bleepstore_metadata_raft.node_discovery import ANY, WILDCARD_PEER, split_address
 from bleepstore_metadata_raft.node_ports import port_count
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -38,6 +37,11 @@ def check_cluster(settings: Settings) -> None:
         _check_postgres(cluster)
 
 
+def peer_warnings(cluster: ClusterSettings) -> list[str]:
+    """Only a new node refuses these entries, because members of release 0.6 may have them."""
+    return [WILDCARD_PEER.format(peer=peer) for peer in cluster.peers if split_address(peer)[0] in ANY]
+
+
 def _check_bind_addr(cluster: ClusterSettings) -> None:
     if not _ADDRESS.fullmatch(cluster.bind_addr):
         raise ConfigError(
@@ -50,11 +54,6 @@ def _check_bind_addr(cluster: ClusterSettings) -> None:
 def _check_peer(cluster: ClusterSettings, setting: str, peer: str) -> None:
     if not _ADDRESS.fullmatch(peer):
         raise ConfigError(f"{setting}: must be host:port, such as node-2:9001{_hint(peer)}")
-    host, _ = split_address(peer)
-    if _is_wildcard(host):
-        raise ConfigError(
-            f"{setting}: {peer!r} does not name a machine; write the name or address of the node"
-        )
     _check_port(cluster, setting, peer)
 
 
@@ -63,13 +62,6 @@ def _hint(address: str) -> str:
     if "://" in address or "@" in address:
         return ", and not a URL"
     return f", found {address!r}"
-
-
-def _is_wildcard(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host.strip("[]")).is_unspecified
-    except ValueError:
-        return host in ("", "*")
 
 
 def _check_port(cluster: ClusterSettings, setting: str, address: str) -> None:

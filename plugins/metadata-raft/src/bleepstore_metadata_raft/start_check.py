@@ -63,7 +63,12 @@ class StartCheck:
                 if isinstance(answer, OtherSecret):
                     refused.add(address)
                 elif answer is not None:
-                    if (answer["id"], answer.get("disk")) == (self._identity.id, self._identity.disk):
+                    has_own_disk = (answer["id"], answer.get("disk")) == (
+                        self._identity.id,
+                        self._identity.disk,
+                    )
+                    # A peer's entry may lead back to this node, which answers there once it has started.
+                    if has_own_disk and (asks_itself or answer["address"] != me):
                         raise MetadataFailed(COPIED.format(address=address))
                     self.is_member |= any(
                         member.get("id") == self._identity.id for member in answer["members"]

@@ -106,12 +106,13 @@ class LogWriter(CommandQueue):
         changed: Callable[[], None],
         empty_log: Callable[[], None],
         failed: Callable[[], None],
+        may_found: bool = True,
     ) -> None:
         """``address`` and ``disk`` identify this node, see ``node_identity``. ``report``: further values for
         its heartbeats. ``fetch``: copies the database of another node. ``changed``: called when the members
         may have changed, or which of them are in service.
 
-        The last two: see ``sqlite.writer.Writer``.
+        ``empty_log`` and ``failed``: see ``sqlite.writer.Writer``. ``may_found``: see ``LogPlan``.
         """
         super().__init__(concurrency=MAX_ENTRIES)
         self.replica = replica
@@ -126,6 +127,8 @@ class LogWriter(CommandQueue):
         self._report = report
         self._changed = changed
         self._report_failure = failed
+        self._is_new = not replica.joined
+        self._may_found = may_found
         self._number = 0
         self._proposals: dict[int, _Proposal] = {}
         """Entries that were not yet read from the log, by number."""
@@ -171,7 +174,7 @@ class LogWriter(CommandQueue):
         self.follower.start()
         work = self.check.run(), self._tick_regularly(), self._messages.send_regularly()
         self._tasks = [asyncio.create_task(coroutine) for coroutine in work]
-        if not self.replica.joined:
+        if self._is_new and self._may_found:
             self._tasks.append(asyncio.create_task(self._propose_store()))
 
     def run_until_stop(self, *work: Coroutine[Any, Any, None]) -> None:
@@ -437,7 +440,9 @@ class LogWriter(CommandQueue):
         if service.is_serving(now):
             self._entered_service.set()
         self.standstill = self._messages.outage
-        refusal = self.standstill if service.is_cut_off(now) else None
+        # A new node has no clients before it enters service, so a slow first election is not an outage.
+        has_clients = not self._is_new or self._entered_service.is_set()
+        refusal = self.standstill if has_clients and service.is_cut_off(now) else None
         if refusal != self.refusal and not self.has_failed and not self.halt:
             if refusal is None:
                 log.warning("writes are accepted again: the cluster's log answers")

@@ -11,7 +11,7 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, format_duration
 
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus, cluster_status
+from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus, ask_statuses, cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.tls import client_context
 from bleepstore_metadata_raft.log_zones import large_zone_warnings
@@ -76,7 +76,18 @@ def find_node(status: ClusterStatus, name: str) -> NodeStatus:
 
 
 async def status_of(client: Client, known: Sequence[Member]) -> ClusterStatus:
-    """The status of the cluster. Raises CommandFailed if no node answers."""
+    """The status of the cluster. Raises CommandFailed if no node answers, or the store is ambiguous."""
+    status = await status_of_first_store(client, known)
+    if status.other_stores and not await ask_statuses(client, [known[0].address]):
+        raise CommandFailed(
+            f"{known[0]} does not answer, and its peers belong to different stores; run this command on a "
+            "running node of the store that you mean"
+        )
+    return status
+
+
+async def status_of_first_store(client: Client, known: Sequence[Member]) -> ClusterStatus:
+    """The status of the store of the first node that answers. Raises CommandFailed if none does."""
     try:
         return await cluster_status(client, known)
     except StorageFault as fault:

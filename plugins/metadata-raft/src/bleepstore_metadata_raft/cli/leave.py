@@ -13,6 +13,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
+from bleepstore.config.data_directory import left_cluster_path
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.after_restore import after_restore
@@ -21,6 +22,7 @@ from bleepstore.sqlite.wal_damage import DamagedLog, check_log
 from bleepstore.terminal import DONE, NO_STORE, CommandFailed, add_json_option, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import check_engine
+from bleepstore_metadata_raft.log_role import log_folder, role_path
 from bleepstore_metadata_raft.node_identity import drain_path, identity_path, removal_path
 
 
@@ -49,7 +51,7 @@ def run(options: Namespace) -> int:
 def leave(database: Path, *, needs_path: bool = False, as_json: bool = False) -> None:
     """Remove all data about the cluster from a database. Raises CommandFailed.
 
-    ``needs_path``: also print the setting with which a single server finds the database.
+    ``needs_path``: the database is not at ``metadata.sqlite.path``, where a single server looks for it.
     """
     if not database.exists():
         raise CommandFailed(f"{database}: {NO_STORE}")
@@ -64,7 +66,10 @@ def leave(database: Path, *, needs_path: bool = False, as_json: bool = False) ->
             raise CommandFailed(str(error)) from error
         except (sqlite3.Error, OSError) as error:
             raise CommandFailed(f"{database}: {error}") from error
+        if needs_path:
+            left_cluster_path(database).touch(mode=0o600)
         identity_path(database).unlink(missing_ok=True)
+        role_path(database).unlink(missing_ok=True)
     text = f"{database.parent}: ready for a single server with metadata.engine: sqlite"
     if needs_path:
         text += f" and metadata.sqlite.path: {database.absolute()}"
@@ -83,7 +88,7 @@ def stopped_node(database: Path) -> Iterator[None]:
         raise CommandFailed(f"{database.parent}: is in use by a server; stop it first")
     try:
         yield
-        shutil.rmtree(database.with_name(f"{database.name}-log"), ignore_errors=True)
+        shutil.rmtree(log_folder(database), ignore_errors=True)
         removal_path(database).unlink(missing_ok=True)
         drain_path(database).unlink(missing_ok=True)
     finally:

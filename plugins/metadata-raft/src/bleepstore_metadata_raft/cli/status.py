@@ -13,11 +13,12 @@ from bleepstore.problems import Problem
 from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, FOUND, print_json, print_result, table
 
-from bleepstore_metadata_raft.cli.cluster_client import client_of, status_of, warnings
+from bleepstore_metadata_raft.cli.cluster_client import client_of, status_of_first_store, warnings
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
 from bleepstore_metadata_raft.files.node_shares import NodeShares
 from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.other_nodes import ask_problems, silent
+from bleepstore_metadata_raft.other_stores import SEPARATE_STORES, separate_stores
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -44,13 +45,15 @@ def run(options: Namespace) -> int:
 async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Problem]]]:
     """The status, and the problems with the ids of their nodes, the critical ones first."""
     with client_of(settings) as (client, known):
-        status = await status_of(client, known)
+        status = await status_of_first_store(client, known)
         answering = [node.member for node in status.nodes if node.version]
         nodes = await asyncio.gather(*(ask_problems(client, member) for member in answering))
     nodes += [silent(node.member) for node in status.nodes if not node.version]
     shares = _shares(status, settings)
     checked = with_backup_problems(shares.with_problems(nodes))
     problems = [(node.node, problem) for node in checked for problem in node.problems]
+    if status.other_stores and not any(problem.kind == SEPARATE_STORES for _, problem in problems):
+        problems.append((answering[0].id, separate_stores(status.other_stores)))  # it may run release 0.6
     problems.sort(key=lambda pair: pair[1].severity != "critical")
     return _with_shares(status, nodes, shares), problems
 

@@ -1,0 +1,80 @@
+"""Chooses the role of a starting node in the log, and creates that log."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from bleepstore_metadata_raft.first_start import FirstStart
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.log import Log
+from bleepstore_metadata_raft.log_kinds import find_log_servers, nats_log, postgres_log
+from bleepstore_metadata_raft.log_role import LogPlan, LogRole, known_role, record_role
+from bleepstore_metadata_raft.node_discovery import Discovery
+from bleepstore_metadata_raft.node_identity import Identity
+from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.start_check import StartCheck
+from bleepstore_metadata_raft.stored_node import StoredNode, stored_node
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogStart:
+    """The start of one node."""
+
+    cluster: ClusterSettings
+    identity: Identity
+    database: Path
+    client: Client
+    discovery: Discovery
+    start_check: StartCheck
+
+    async def make_log(self) -> tuple[Log, LogPlan | None]:
+        """The log, not yet started, and the plan if NATS keeps it. Raises ConfigError, MetadataFailed.
+
+        A node that is not a member yet may wait for its peers.
+        """
+        node = stored_node(self.database)
+        if self.cluster.log == "postgres":  # the database shows whether there is a store
+            if not node.is_member:
+                await self.discovery.check_new_node()
+            return postgres_log(self.cluster, self.database), None
+        plan = await self._plan(node)
+        return await nats_log(
+            self.cluster, self.identity, self.database, plan, self.discovery, self.client
+        ), plan
+
+    async def _plan(self, node: StoredNode) -> LogPlan:
+        role = known_role(self.database, node, self.cluster)
+        others = {name: address for name, address in node.members.items() if name != self.identity.full}
+        if role in (LogRole.CLUSTERED, LogRole.KEEPER):
+            plan = LogPlan(role, may_found=True)
+        elif not node.is_member:
+            plan = await self._first_start(node).plan()
+        elif found := await self._plan_from_members(others):
+            plan = found
+        elif role is None and node.members.keys() == {self.identity.full}:  # the only member has lost its log
+            plan = LogPlan(LogRole.KEEPER)
+        else:
+            # A member must start even if the others are down. A client starts no log, so the guess does no
+            # harm. It is not recorded, and the next start asks again.
+            return LogPlan(LogRole.CLIENT, keepers=others)
+        record_role(self.database, plan.role)
+        return plan
+
+    def _first_start(self, node: StoredNode) -> FirstStart:
+        return FirstStart(
+            self.cluster,
+            self.identity,
+            node.data,
+            client=self.client,
+            discovery=self.discovery,
+            start_check=self.start_check,
+        )
+
+    async def _plan_from_members(self, members: dict[str, str]) -> LogPlan | None:
+        """The plan that fits the NATS server of one of these members, if any answers."""
+        addresses = {*members.values(), *await self.discovery.others(self.client.membership)}
+        for server in await find_log_servers(self.cluster, addresses):
+            if server.name in members:
+                return server.plan_to_join()
+        return None
