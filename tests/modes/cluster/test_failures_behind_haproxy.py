@@ -222,9 +222,12 @@ def check_freeze(cluster: Cluster) -> None:
         assert {ask(url, "DELETE", path) for path in failed} == {204}
         assert secrets.statuses(url) == DELETED
 
-        # The node finds this request before it has learned that the key is deleted.
-        strong_use = send(frozen.url, "GET", f"/{secrets.bucket}/kept", secrets.key, **STRONG)
-    assert status_of(strong_use) in (403, 503)
+        # The node finds these requests before it hears of the deletions. After a freeze that is too short for
+        # the health checks, they could have come from HAProxy.
+        read = send(frozen.url, "GET", f"/{secrets.bucket}/deleted")
+        use = send(frozen.url, "GET", f"/{secrets.bucket}/kept", secrets.key)
+    statuses = status_of(read), status_of(use)
+    assert set(statuses) <= {403, 404, 503}
 
     check_return(cluster, frozen, secrets)
     # The node has now found the abandoned writes in its sockets. They must not undo the deletions.

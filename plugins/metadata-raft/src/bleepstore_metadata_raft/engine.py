@@ -57,6 +57,7 @@ from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.replica import CLUSTER, DIVERGED, NODE, Replica
 from bleepstore_metadata_raft.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.stall_watch import StallWatch
 from bleepstore_metadata_raft.start_check import INTERVAL, StartCheck
 from bleepstore_metadata_raft.start_wait import StartWait
 from bleepstore_metadata_raft.stored_node import stored_node
@@ -91,7 +92,7 @@ class RaftEngine(SqliteEngine):
         super().__init__(path, durable=False)
         self.inline_limit = cluster.inline_limit
         self.inline = cluster.inline_limit > 0
-        self.strong = self._always_strong = cluster.consistency == "strong"
+        self._stalls = StallWatch()
         self._cluster, self._site = cluster, Site(cluster.weight, cluster.zone)
         self._discovery = Discovery(cluster)
         self.membership = Membership.from_peers(cluster.bind_addr, cluster.peers)
@@ -139,6 +140,7 @@ class RaftEngine(SqliteEngine):
             await self._read_members()
         await self._share_last_contact()
         self._polling = asyncio.create_task(self._poll(), name="members")
+        self._stalls.start()
 
     async def _find_writer(self) -> None:
         """At the start, wait for as long as the process with the writer role waits for the other nodes."""
@@ -175,6 +177,16 @@ class RaftEngine(SqliteEngine):
     def has_lease(self) -> bool:  # type: ignore[override]  # only the log changes it
         """It reads the clock, because a process that was suspended has not noticed the end of its lease."""
         return clock() < self._horizon.lease_end
+
+    @property
+    def strong(self) -> bool:  # type: ignore[override]  # it depends on the state of the node
+        """Whether every request must wait for the log."""
+        # A node that has stopped applying entries refuses strong reads. Otherwise it would return old or
+        # wrong data forever.
+        if self._cluster.consistency == "strong" or self._horizon.writer_failed:
+            return True
+        # The others may have written without this node while it stood still.
+        return not self.has_lease and self._stalls.has_stalled and self._cluster.cut_off == "refuse"
 
     @property
     def has_contact(self) -> bool:
@@ -216,9 +228,6 @@ class RaftEngine(SqliteEngine):
         """Check the members regularly. The process that follows the log also limits its length."""
         while True:
             await asyncio.sleep(POLL_INTERVAL)
-            # A node that has stopped applying entries refuses strong reads. All its reads become strong here:
-            # otherwise it would return old or wrong data forever.
-            self.strong = self._always_strong or self._horizon.writer_failed
             if isinstance(self._writer, LogWriter):
                 self._horizon.lag = self._writer.service.lag
             try:
@@ -341,7 +350,6 @@ class RaftEngine(SqliteEngine):
 
     def _report_halt(self, is_halted: bool) -> None:
         self._horizon.writer_failed = is_halted
-        self.strong = self._always_strong or is_halted
 
     async def _join(self, writer: LogWriter, start_check: StartCheck) -> None:
         """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
@@ -478,6 +486,7 @@ class RaftEngine(SqliteEngine):
         return await super().apply(command)
 
     async def _release(self) -> None:
+        self._stalls.stop()
         if self._polling is not None:
             self._polling.cancel()
             await asyncio.wait((self._polling,))
