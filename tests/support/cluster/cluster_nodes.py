@@ -83,11 +83,6 @@ class Node(ServerProcess):
         others = {name: value for name, value in cluster.items() if name not in ("weight", "zone")}
         self.settings = {**self.settings, "cluster": {**others, **site}}
 
-    def change_cluster(self, **changes: Any) -> None:
-        """Replace these settings of the section ``cluster`` from the next start on."""
-        cluster: Any = self.settings["cluster"]
-        self.settings = {**self.settings, "cluster": {**cluster, **changes}}
-
     def enter(self) -> None:
         """Put the calling thread where this node's S3 port can be reached."""
         if self.machine is not None:

@@ -34,7 +34,6 @@ ALLOWED = (
     ),
     Skip("plugins/metadata-raft/tests/*", "there can be no network namespaces here: *", NO_NETWORK),
     Skip("tests/modes/cluster/test_silent_nodes.py::*cut off*", "not possible here: *", NO_NETWORK),
-    Skip("tests/modes/cluster/test_log_tls.py::*", "not possible here: *", NO_NETWORK),
     Skip("tests/modes/cluster/test_torture.py::*links*", "not possible here: *", NO_NETWORK),
     Skip(
         "tests/modes/cluster/test_torture.py::*disks*",

@@ -27,7 +27,9 @@ from bleepstore_metadata_raft.internal_http.tls import server_context
 from bleepstore_metadata_raft.log_kinds import LogServer, find_log_servers
 from bleepstore_metadata_raft.log_role import MIN_CLUSTERED, LogPlan, LogRole
 from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.node_discovery import Discovery
+from bleepstore_metadata_raft.nats_greeting import TlsWatch
+from bleepstore_metadata_raft.nats_tls import nats_tls
+from bleepstore_metadata_raft.node_discovery import Discovery, join_address, split_address
 from bleepstore_metadata_raft.node_identity import Identity, id_of
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.start_check import StartCheck
@@ -90,10 +92,13 @@ class FirstStart:
         self._me = Newcomer(name=identity.full, address=client.membership.me.address, data=data)
         self._peer_has_data = False
         self._wait = StartWait()
+        self._tls_watch = TlsWatch((), nats_tls(cluster))
+        """Logs the cause if the NATS server of a peer is silent only because of ``cluster.tls.log``."""
         self._listening: contextlib.AsyncExitStack | None = None
 
     async def plan(self) -> LogPlan:
         """Wait until the node can decide. Raises ConfigError, MetadataFailed."""
+        watching = asyncio.create_task(self._tls_watch.run(), name="log-tls")
         try:
             while True:
                 try:
@@ -102,6 +107,7 @@ class FirstStart:
                     await self._wait.pause(str(reason))
                 await self._start_check.check(asks_itself=False)
         finally:
+            watching.cancel()
             await self._stop_listening()
 
     async def _decide(self) -> LogPlan:
@@ -109,6 +115,7 @@ class FirstStart:
         if self._cluster.bind_addr in unresolved:
             raise _MustWait(f"its own name in {self._cluster.bind_addr} does not resolve")
         others = sorted(await self._discovery.others(self._client.membership))
+        self._tls_watch.servers = [join_address(host, port + 1) for host, port in map(split_address, others)]
         if members := await ask_statuses(self._client, others):
             # The members may send requests for a former node to this address.
             await self._stop_listening()

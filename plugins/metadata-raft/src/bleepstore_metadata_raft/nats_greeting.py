@@ -79,7 +79,7 @@ class TlsWatch:
 
     def __init__(self, servers: Sequence[str], tls: NatsTls | None) -> None:
         """``servers``: ``host:port`` for clients."""
-        self._servers = servers
+        self.servers = servers
         self._tls = tls
         self.differing: Sequence[str] = ()
 
@@ -88,8 +88,9 @@ class TlsWatch:
         own, other = ("false", "true") if self._tls is None else ("true", "false")
         while True:
             await asyncio.sleep(WATCH_INTERVAL)
-            results = await asyncio.gather(*map(self._differs, self._servers))
-            differing = [server for server, differs in zip(self._servers, results, strict=True) if differs]
+            servers = self.servers  # its owner may replace it during the check
+            results = await asyncio.gather(*map(self._differs, servers))
+            differing = [server for server, differs in zip(servers, results, strict=True) if differs]
             for server in differing:
                 if server not in self.differing:
                     log.error(DIFFERS.format(own=own, other=other), server)
