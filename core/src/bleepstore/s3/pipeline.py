@@ -120,15 +120,16 @@ class Pipeline:
 
     async def _process_in_cluster(self, x: Exchange) -> Reply:
         """The reply of a node that may have lost contact with the rest of the cluster."""
+        if not self._services.metadata.is_cut_off:
+            return await self._process_unless_doubtful(x)
         # A load balancer for TCP, such as a Service of Kubernetes, keeps the open connections of a node
         # that is not ready. Their clients get another node only if this one closes them.
-        closing = {"connection": "close"} if self._services.metadata.is_cut_off else {}
         try:
             reply = await self._process_unless_doubtful(x)
         except S3Error as error:
-            error.headers |= closing
+            error.headers["connection"] = "close"
             raise
-        reply.headers |= closing
+        reply.headers = {**reply.headers, "connection": "close"}
         return reply
 
     async def _process_unless_doubtful(self, x: Exchange) -> Reply:
