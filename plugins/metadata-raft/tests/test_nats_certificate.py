@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from bleepstore.secret import Secret
 from bleepstore.settings import ConfigError
-from bleepstore_metadata_raft import node_hosts
+from bleepstore_metadata_raft import ip_addresses, node_hosts
 from bleepstore_metadata_raft.internal_http.tls import check_tls, tls_warnings
 from bleepstore_metadata_raft.nats_tls import NatsTls
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
@@ -31,7 +31,7 @@ def hosts(monkeypatch):
     def getaddrinfo(host, port, **_):
         return [
             (0, 0, 0, "", (one, 0))
-            for one in ([host] if node_hosts.is_address(host) else table.get(host, []))
+            for one in ([host] if ip_addresses.is_address(host) else table.get(host, []))
         ]
 
     def source_for(address):
@@ -39,7 +39,8 @@ def hosts(monkeypatch):
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
     monkeypatch.setattr(socket, "gethostname", lambda: "store-0")
-    monkeypatch.setattr(node_hosts, "_source_for", source_for)
+    for module in (ip_addresses, node_hosts):
+        monkeypatch.setattr(module, "source_ip", source_for)
     return table
 
 

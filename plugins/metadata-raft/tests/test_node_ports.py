@@ -60,15 +60,17 @@ def test_default_console_gives_way_to_the_cluster(tmp_path, monkeypatch, host, c
 
 
 @pytest.mark.parametrize("port", [9100, 9101, 9102])
-@pytest.mark.parametrize("setting", ["console.address", "server.port"])
-def test_configured_port_of_the_cluster_is_refused(tmp_path, setting, port):
-    sections = (
-        {"console": {"address": f":{port}"}} if setting == "console.address" else {"server": {"port": port}}
-    )
-    with pytest.raises(
-        ConfigError, match=rf"{setting}: the cluster needs port {port} \(cluster.bind_addr has"
-    ):
-        check_configuration(*load(tmp_path, {"bind_addr": ":9100"}, **sections))
+def test_s3_api_on_a_port_of_the_cluster_is_refused(tmp_path, port):
+    with pytest.raises(ConfigError, match=rf"server.port: the cluster needs port {port} \(cluster.bind_addr"):
+        check_configuration(*load(tmp_path, {"bind_addr": ":9100"}, server={"port": port}))
+
+
+@pytest.mark.parametrize("port", [9100, 9101, 9102])
+def test_configured_console_on_a_port_of_the_cluster_is_turned_off(tmp_path, port):
+    loaded, plugins = load(tmp_path, {"bind_addr": ":9100"}, console={"address": f":{port}"})
+    reason = f"the cluster needs port {port}"
+    assert any(reason in warning for warning in check_configuration(loaded, plugins))
+    assert reason in console_port.bind_console(loaded.settings, plugins).problem
 
 
 def test_same_port_on_another_address_is_accepted(tmp_path):

@@ -20,7 +20,8 @@ from bleepstore.terminal import format_time
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
-from bleepstore_metadata_raft.node_hosts import NodeHosts, is_address, normal_host, resolve
+from bleepstore_metadata_raft.ip_addresses import is_address
+from bleepstore_metadata_raft.node_hosts import NodeHosts, normal_host, resolve
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 USAGES = {"serverAuth": x509.OID_SERVER_AUTH, "clientAuth": x509.OID_CLIENT_AUTH}

@@ -19,6 +19,7 @@ from ipaddress import ip_address
 
 from bleepstore.settings import ConfigError
 
+from bleepstore_metadata_raft.ip_addresses import is_ipv6, is_local, is_loopback, source_ip
 from bleepstore_metadata_raft.membership import Membership
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.start_wait import StartWait
@@ -74,37 +75,13 @@ async def resolve(address: str) -> list[str]:
         return []
     ips = {str(sockaddr[0]) for *_, sockaddr in records}
     # A link-local IPv6 address is useless without its interface.
-    usable = [ip for ip in ips if not (_is_ipv6(ip) and ip_address(ip).is_link_local)]
-    return sorted(usable, key=lambda ip: (_is_ipv6(ip), ip))
+    usable = [ip for ip in ips if not (is_ipv6(ip) and ip_address(ip).is_link_local)]
+    return sorted(usable, key=lambda ip: (is_ipv6(ip), ip))
 
 
 async def _resolve_all(addresses: Iterable[str]) -> dict[str, list[str]]:
     unique = list(dict.fromkeys(addresses))
     return dict(zip(unique, await asyncio.gather(*map(resolve, unique)), strict=True))
-
-
-def _is_ipv6(ip: str) -> bool:
-    return ":" in ip
-
-
-def _is_loopback(ip: str) -> bool:
-    return ip_address(ip).is_loopback
-
-
-def _source_ip(destination: str) -> str | None:
-    """The IP address from which this machine reaches another one. ``None`` if it has no route."""
-    family = socket.AF_INET6 if _is_ipv6(destination) else socket.AF_INET
-    try:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.connect((destination, 9))  # sends nothing, so any port will do
-            return str(probe.getsockname()[0])
-    except OSError:
-        return None
-
-
-def _is_local(ip: str) -> bool:
-    """Whether an IP address belongs to this machine."""
-    return _is_loopback(ip) or _source_ip(ip) == ip
 
 
 class Discovery:
@@ -135,7 +112,7 @@ class Discovery:
             members = await _resolve_all(former_members())
             if not peers and not members:
                 raise ConfigError(NO_PEERS)
-            missing = [peer for peer, ips in peers.items() if not ips or not all(map(_is_loopback, ips))]
+            missing = [peer for peer, ips in peers.items() if not ips or not all(map(is_loopback, ips))]
             ip = self._network_ip(members)
             if ip is None and (members or not missing):  # all nodes are on this machine
                 ip = next(iter(self._source_ips(peers | members)), None)
@@ -144,13 +121,13 @@ class Discovery:
             await wait.pause(f"no address or no route is known for {', '.join(missing or members)}")
 
     def _network_ip(self, nodes: Mapping[str, list[str]]) -> str | None:
-        return next((ip for ip in self._source_ips(nodes) if not _is_loopback(ip)), None)
+        return next((ip for ip in self._source_ips(nodes) if not is_loopback(ip)), None)
 
     def _source_ips(self, nodes: Mapping[str, list[str]]) -> list[str]:
         """The IP addresses from which this machine reaches these nodes, the best first."""
-        sources = [source for ips in nodes.values() for ip in ips if (source := _source_ip(ip))]
+        sources = [source for ips in nodes.values() for ip in ips if (source := source_ip(ip))]
         if self._host:  # 0.0.0.0 and [::] each listen on one family
-            sources.sort(key=lambda ip: _is_ipv6(ip) != _is_ipv6(self._host))
+            sources.sort(key=lambda ip: is_ipv6(ip) != is_ipv6(self._host))
         return sources
 
     async def find_own_entries(self) -> dict[str, list[str]]:
@@ -165,11 +142,11 @@ class Discovery:
         if not ips or split_address(peer)[1] != self._port:
             return False
         if self._host in ANY:
-            return all(map(_is_local, ips))
+            return all(map(is_local, ips))
         if set(ips) & set(self._bound_ips):
             return True
         # A node on a network address has no peers on loopback addresses, so this is its own name.
-        return all(map(_is_loopback, ips)) and not all(map(_is_loopback, self._bound_ips))
+        return all(map(is_loopback, ips)) and not all(map(is_loopback, self._bound_ips))
 
     async def check_new_node(self) -> list[str]:
         """Return the names that do not resolve yet. Raises ConfigError for addresses that cannot work.
@@ -191,15 +168,15 @@ class Discovery:
         host = split_address(peer)[0]
         if host in ANY:
             raise ConfigError(WILDCARD_PEER.format(peer=peer))
-        local = [ip for ip in ips if _is_local(ip)]
-        listens_on_loopback = bool(self._bound_ips) and all(map(_is_loopback, self._bound_ips))
+        local = [ip for ip in ips if is_local(ip)]
+        listens_on_loopback = bool(self._bound_ips) and all(map(is_loopback, self._bound_ips))
         if listens_on_loopback and not local:
             own = {"host": self._host, "ip": self._bound_ips[0], "port": self._port}
             raise ConfigError(LOOPBACK_BIND.format(**own, peer=peer))
         if self._cluster.discovery == "static" and local and local != ips:
             raise ConfigError(SEVERAL_MACHINES.format(host=host))
         # A cloned machine often keeps the line of the original in /etc/hosts, and would not count that node.
-        is_own_by_loopback = peer in self._own_entries and _is_loopback(ips[0]) and not listens_on_loopback
+        is_own_by_loopback = peer in self._own_entries and is_loopback(ips[0]) and not listens_on_loopback
         if is_own_by_loopback and host.strip("[]") not in ips and not self._is_own_name(host):
             raise ConfigError(LOOPBACK_PEER.format(host=host, ip=ips[0]))
 

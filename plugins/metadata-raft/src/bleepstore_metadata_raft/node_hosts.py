@@ -10,6 +10,7 @@ import re
 import socket
 from functools import cached_property
 
+from bleepstore_metadata_raft.ip_addresses import is_address, is_local, is_loopback, source_ip
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 ALL_ADDRESSES = ("", "0.0.0.0", "::")
@@ -39,9 +40,9 @@ class NodeHosts:
         """The addresses that the node binds. If it binds all: those from which it reaches its peers."""
         if not self._binds_all:
             return resolve(self.bind_host)
-        sources = {_source_for(address) for peer in self.peers for address in resolve(peer)} - {""}
+        sources = {source_ip(address) for peer in self.peers for address in resolve(peer)} - {""}
         # The node may be one of its own peers, under a name that leads to loopback only on this machine.
-        return {source for source in sources if not _is_loopback(source)} or sources
+        return {source for source in sources if not is_loopback(source)} or sources
 
     def preference(self, host: str) -> tuple[bool, bool, bool]:
         """A key that sorts the hosts first which are the most likely to lead other machines to this node."""
@@ -58,15 +59,15 @@ class NodeHosts:
         if not addresses:
             # The name of a new pod resolves only after some seconds, and a machine need not know its own.
             return self._uses_names and self._has_own_label(host)
-        if not all(_is_loopback(address) or _source_for(address) == address for address in addresses):
+        if not all(map(is_local, addresses)):
             return False
         if addresses & self.addresses:
             return True
-        if not all(map(_is_loopback, addresses)):
+        if not all(map(is_loopback, addresses)):
             return self._binds_all  # another interface of this machine
         # Debian's hosts file maps the name of the machine to 127.0.1.1, and others resolve it correctly.
         # But if nodes share a machine, another loopback address belongs to another node.
-        binds_loopback = not self._binds_all and all(map(_is_loopback, self.addresses))
+        binds_loopback = not self._binds_all and all(map(is_loopback, self.addresses))
         return self._uses_names and not binds_loopback and not _is_localhost(host)
 
     def hosts(self) -> list[str]:
@@ -94,14 +95,6 @@ def normal_host(host: str) -> str:
     return str(ipaddress.ip_address(host)) if is_address(host) else host
 
 
-def is_address(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
-
-
 def resolve(host: str) -> set[str]:
     """The addresses of a host. Empty if it has none now."""
     if not (is_address(host) or HOST_NAME.fullmatch(host)):
@@ -113,19 +106,5 @@ def resolve(host: str) -> set[str]:
     return {str(address[0]) for *_, address in results}
 
 
-def _source_for(address: str) -> str:
-    """The address of this machine from which it reaches another one. Empty if it has no route."""
-    try:
-        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.connect((address, 1))  # sends nothing
-            return str(probe.getsockname()[0])
-    except OSError:
-        return ""
-
-
-def _is_loopback(address: str) -> bool:
-    return ipaddress.ip_address(address).is_loopback
-
-
 def _is_localhost(host: str) -> bool:
-    return _is_loopback(host) if is_address(host) else LOCALHOST.fullmatch(host) is not None
+    return is_loopback(host) if is_address(host) else LOCALHOST.fullmatch(host) is not None

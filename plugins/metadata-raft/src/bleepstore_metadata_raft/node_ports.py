@@ -10,6 +10,7 @@ import socket
 
 from bleepstore.settings import Settings
 
+from bleepstore_metadata_raft.ip_addresses import is_address, is_local
 from bleepstore_metadata_raft.node_discovery import ANY, split_address
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -31,7 +32,7 @@ def port_conflict(settings: Settings, host: str, port: int, *, is_default: bool)
     own_host, first_port = split_address(cluster.bind_addr)
     is_wildcard = own_host in ANY
     if port in _ports(cluster, first_port):
-        listens_everywhere = is_wildcard or (is_default and not _is_address(own_host))
+        listens_everywhere = is_wildcard or (is_default and not is_address(own_host))
         if _overlap(host, ALL_ADDRESSES if listens_everywhere else own_host):
             return _reason(port, "cluster.bind_addr", cluster.bind_addr)
     if not is_default:
@@ -54,14 +55,6 @@ def _reason(port: int, setting: str, address: str) -> str:
     is_of_log = port != split_address(address)[1]
     detail = ", and the log uses the next two ports" if is_of_log else ""
     return f"the cluster needs port {port} ({setting} has {address}{detail})"
-
-
-def _is_address(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host.strip("[]"))
-    except ValueError:
-        return False
-    return True
 
 
 def _resolve(host: str) -> set[tuple[socket.AddressFamily, str]]:
@@ -87,12 +80,5 @@ def _overlap(host: str, other_host: str) -> bool:
 
 
 def _is_local(host: str) -> bool:
-    """Whether this machine has an address of the host. Only then can a socket be bound to it."""
-    for family, address in _resolve(host):
-        try:
-            with socket.socket(family, socket.SOCK_DGRAM) as probe:
-                probe.bind((address, 0))
-        except OSError:
-            continue
-        return True
-    return False
+    """Whether this machine has an address of the host."""
+    return any(is_local(address) for _, address in _resolve(host))
