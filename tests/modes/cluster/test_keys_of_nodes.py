@@ -172,4 +172,4 @@ def test_certificate_of_the_cluster_is_a_problem_until_each_node_has_restarted(t
             node.launch()
         for node in nodes:
             node.wait_until_ready()
-        wait_until_mended(nodes[0])
+        wait_until_mended(nodes[0], "certificate-expiring")
