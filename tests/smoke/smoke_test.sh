@@ -66,7 +66,8 @@ refuses() {
     if ! "$@" >"$work/output" 2>&1 && grep -q "$code" "$work/output"; then pass "$name"; else fail "$name"; fi
 }
 
-lists_bucket() { s3 ls | grep -q "$bucket"; }
+# grep -q would close the pipe while the CLI prints further buckets.
+lists_bucket() { s3 ls | grep "$bucket" >/dev/null; }
 put_piped() { echo piped | s3 cp - "s3://$bucket/piped"; }
 keys() { field list-objects-v2 --bucket "$bucket" --query 'Contents[].Key' | tr '\t' ' '; }
 parts_match() { cat "$work/large" "$work/small" | cmp - "$work/got"; }

@@ -15,7 +15,8 @@ from tests.support.cluster.named_hosts import (
     wait_for_one_store,
     write_objects,
 )
-from tests.support.waiting import wait_for
+from tests.support.commands import run_command
+from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = pytest.mark.system
 
@@ -69,6 +70,11 @@ def test_store_survives_the_loss_of_each_node(hosts):
         if lost is hosts[0]:
             lost.lose_disk()
         lost.start()
+        # The manual lets the operator stop the next node when this command has passed.
+        gate = run_command("health", lost.url, "--files", "--wait", PATIENCE, prelude=lost.prelude)
+        assert gate.returncode == 0, gate.stdout + gate.stderr
+        if lost is hosts[0]:
+            assert lost.name in lost.cluster_status()["log"]["keepers"]
         wait_for_one_store(hosts, log_copies=3)
         wait_for(lambda: hosts[0].command("cluster", "status").returncode == 0, "all copies")
     check_objects(hosts, "bucket", bodies)

@@ -147,7 +147,7 @@ class LogCopies:
             severity="warning",
             text=f"Only {len(keepers)} of {wanted} nodes have a current copy of the cluster's log: "
             f"{', '.join(keepers) or 'none'}. Writes stop if most copies fail.",
-            remedy="Start or remove the nodes that are down. After a change of the members, wait a minute "
-            "before you stop another node.",
+            remedy="If nodes are down, start or remove them. After a change of the members, wait until this "
+            "problem has ended before you stop another node.",
         )
         return (problem,)

@@ -25,6 +25,7 @@ from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Inte
 from bleepstore_metadata_raft.internal_http.tls import server_context
 from bleepstore_metadata_raft.key_requests import key_routes
 from bleepstore_metadata_raft.log import Generation
+from bleepstore_metadata_raft.log_gate import LogGate
 from bleepstore_metadata_raft.log_rescue import LogRescue
 from bleepstore_metadata_raft.node_identity import drain_path
 from bleepstore_metadata_raft.other_nodes import problem_routes
@@ -107,6 +108,13 @@ async def serve(services: Services) -> None:
             schedule, metadata, drain_path(services.settings.sections["metadata.raft"].path)
         )
         routes = {**routes, **BlobRequests(schedule.backend).routes, **members.routes}
+    assert metadata.log is not None
+    log_gate, own_files = LogGate(metadata.log, metadata.membership), routes["GET", "/files"]
+
+    async def files(incoming: Incoming) -> Answer:
+        return await own_files(incoming) if await log_gate.is_open() else as_json("fetching")
+
+    routes = {**routes, ("GET", "/files"): files}
     cluster: ClusterSettings = services.settings.sections["cluster"]
     tls = server_context(cluster.tls)
     server = InternalServer(metadata.membership.me.id, metadata.client.secret, routes, tls)
