@@ -110,6 +110,7 @@ async def test_announced_name_that_does_not_resolve_is_logged(tmp_path, monkeypa
         for is_logged in (False, True):
             await routes.translate([f"127.0.0.1:{port + 1}"])
             assert ("has the name localhost, which this node cannot resolve" in caplog.text) == is_logged
+            assert routes.unresolved_names == (["localhost"] if is_logged else [])
 
 
 async def test_watch_finds_the_servers_with_the_other_setting(tmp_path, monkeypatch, caplog):

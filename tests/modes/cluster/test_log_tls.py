@@ -279,3 +279,18 @@ def test_nodes_that_differ_in_the_setting_say_so(tmp_path: Path, is_new: bool) -
         first.wait_until_ready()
         wait_until_whole(nodes)
         wait_for(lambda: "log-tls-differs" not in first.problems(), "the end of the problem")
+
+
+@pytest.mark.full
+def test_names_that_only_their_own_nodes_resolve_are_a_problem(tmp_path: Path) -> None:
+    section = issue(NAMES).write(tmp_path)
+    with named_hosts(tmp_path, hosts_file=lambda me, _: plain_hosts(me, [me])) as nodes:
+        for node in nodes:
+            node.cluster["peers"] = peers(ADDRESSES)
+        start_all(nodes)
+        for node in nodes:
+            node.kill()
+            node.cluster["tls"] = section
+        start_all(nodes)
+        problem = wait_for(lambda: nodes[0].problems().get("log-name-unknown"), nodes[0].problems)
+        assert "cannot resolve node-" in problem["text"]

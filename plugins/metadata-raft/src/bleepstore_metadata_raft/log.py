@@ -70,6 +70,11 @@ class Log(ABC):
         return ()
 
     @property
+    def unresolved_names(self) -> Sequence[str]:
+        """The names in the certificates of other log servers that this node cannot resolve."""
+        return ()
+
+    @property
     def crash(self) -> str:
         """The error with which this node's log server ends after each start. Empty if it does not."""
         return ""

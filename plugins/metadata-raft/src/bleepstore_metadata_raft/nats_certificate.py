@@ -20,7 +20,7 @@ from bleepstore.terminal import format_time
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
-from bleepstore_metadata_raft.ip_addresses import is_address
+from bleepstore_metadata_raft.ip_addresses import is_address, is_loopback
 from bleepstore_metadata_raft.node_hosts import NodeHosts, normal_host, resolve
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -68,9 +68,10 @@ class NodeCertificate:
             if node.is_at(host):
                 return host
         names = ", ".join(self._hosts) or "no host"
-        raise self._refusal(
-            f"it does not name this node ({' or '.join(node.hosts())}): its subjectAltName has {names}"
-        )
+        fault = f"it does not name this node ({' or '.join(node.hosts())}): its subjectAltName has {names}"
+        if local := [host for host in covered if any(map(is_loopback, resolve(host)))]:
+            fault += f", and {local[0]} is a loopback address on this machine, which others cannot reach"
+        raise self._refusal(fault)
 
     def _issuer_fault(self) -> str:
         if self._own.issuer == self._own.subject:

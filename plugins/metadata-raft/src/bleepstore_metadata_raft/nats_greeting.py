@@ -46,6 +46,12 @@ class VerifiableRoutes:
         self._tls = tls
         self._known: dict[str, tuple[str, float]] = {}
         """The replacement of each route whose server has answered, and the time of that answer."""
+        self._unresolved: dict[str, str] = {}
+        """The announced names that this node cannot resolve, by route."""
+
+    @property
+    def unresolved_names(self) -> Sequence[str]:
+        return sorted({name for route, name in self._unresolved.items() if route in self._known})
 
     async def translate(self, routes: Iterable[str]) -> frozenset[str]:
         """Routes are ``host:port``. One whose server has never answered stays as it is."""
@@ -71,6 +77,9 @@ class VerifiableRoutes:
         # The name of a new pod resolves only after some seconds, so the first answer is not checked.
         if not is_fit and asked is not None and not await asyncio.to_thread(resolve, info["host"]):
             log.error(UNRESOLVED, route, info["host"], host)
+            self._unresolved[route] = info["host"]
+        else:
+            self._unresolved.pop(route, None)
         return replacement
 
 

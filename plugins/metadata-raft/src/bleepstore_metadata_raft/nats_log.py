@@ -131,6 +131,10 @@ class NatsLog(Log):
         return self._tls_watch.differing
 
     @property
+    def unresolved_names(self) -> Sequence[str]:
+        return () if self._server is None else self._server.unresolved_names
+
+    @property
     def crash(self) -> str:
         return "" if self._server is None else self._server.crash
 

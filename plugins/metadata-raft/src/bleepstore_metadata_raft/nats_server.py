@@ -11,7 +11,7 @@ import shutil
 import signal
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -168,6 +168,11 @@ class NatsServer:
         self._tasks = [asyncio.create_task(self._run(), name="nats-server")]
         if self._cluster is not None:
             self._tasks.append(asyncio.create_task(self._follow_cluster(self._cluster), name="nats-cluster"))
+
+    @property
+    def unresolved_names(self) -> Sequence[str]:
+        """The names in the certificates of other servers that this node cannot resolve."""
+        return () if self._verifiable is None else self._verifiable.unresolved_names
 
     async def _routes(self, cluster: NatsCluster) -> frozenset[str]:
         routes = await cluster.routes()

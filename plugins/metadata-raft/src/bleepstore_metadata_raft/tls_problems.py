@@ -40,3 +40,12 @@ def log_tls_problems(services: Services) -> Iterator[Problem]:
             "It cannot share the log with them.",
             remedy=SWITCH,
         )
+    if log is not None and (names := log.unresolved_names):
+        yield Problem(
+            kind="log-name-unknown",
+            severity="critical",
+            text=f"This node cannot resolve {', '.join(names)}. The certificates of other nodes have only "
+            "these names for them, so the log server of this node cannot connect to theirs.",
+            remedy="Add the names to DNS or to the hosts file of each node. Or add the addresses of the "
+            "nodes to the certificates, and restart the nodes.",
+        )
