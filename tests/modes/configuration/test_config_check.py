@@ -145,3 +145,8 @@ def test_tls_without_the_log_is_a_warning(tmp_path):
     files = issue(["127.0.0.2"]).write(tmp_path / "tls")
     write(node(bind_addr="127.0.0.2:9100", secret="shared", tls={**files, "log": False}))
     assert "set cluster.tls.log" in run("config", "check", "--strict", "c.yaml", status=2)
+
+
+def test_missing_key_file_of_a_node_is_a_warning():
+    write(node({"auth": {**KEYS["auth"], "key_file": "users.key"}}))
+    assert "a node does not create this file" in run("config", "check", "c.yaml")

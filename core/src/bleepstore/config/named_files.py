@@ -42,7 +42,8 @@ def check_files(
     errors, warnings = list[str](), list[str]()
     sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
     for at, path in (item for start, section in sections for item in _paths(section, start)):
-        problem = None if dotted(at) in CREATED else _problem(path)
+        is_shared_key = dotted(at) == "auth.key_file" and settings.metadata.engine == "raft"
+        problem = None if dotted(at) in CREATED and not is_shared_key else _problem(path)
         has_keys = path is settings.encryption.root_key_file or path is backup_key
         if problem is None:
             if has_keys:
@@ -54,6 +55,8 @@ def check_files(
         message = f"{dotted(at)}: {settings.shown(path)}: {os.strerror(problem)}"
         if path is backup_key and problem == errno.ENOENT:
             warnings.append(f"{message}; the server makes no backups without this file")
+        elif is_shared_key:
+            warnings.append(f"{message}; a node does not create this file, and needs it for users")
         elif at[-1] in READ and problem == errno.ENOENT:
             warnings.append(f"{message}; the server needs this file")
         elif at[-1] in READ or has_keys:

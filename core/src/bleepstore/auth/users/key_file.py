@@ -37,6 +37,11 @@ INSIDE = "users.key"
 _COMMENT = re.compile(rb"[\xef\xbb\xbf\xfe\xff\0\s]*#(.*\s|\W*$)")
 """A line of words or a rule after ``#``, also in UTF-16. A random key can begin with ``#`` too."""
 
+MISSING_FILE = (
+    "if users have keys, restore the file or copy it from another node. For the first user of a cluster, "
+    "write the output of `openssl rand -hex 32` into it, and copy it to all nodes"
+)
+
 
 class KeyFileUnusable(Exception):
     """No key pair can be created. The message is one line for the operator."""
@@ -135,7 +140,8 @@ class KeyFile:
             for name, key in self._keys().items():
                 return name, key
         except OSError as error:
-            raise KeyFileUnusable(f"auth.key_file: {self.path}: {error.strerror}") from error
+            remedy = f"; {MISSING_FILE}" if isinstance(error, FileNotFoundError) and not make else ""
+            raise KeyFileUnusable(f"auth.key_file: {self.path}: {error.strerror}{remedy}") from error
         raise KeyFileUnusable(
             f"auth.key_file: {self.path}: has no line of at least {MIN_KEY_LENGTH} characters"
         )
