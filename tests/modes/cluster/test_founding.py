@@ -97,8 +97,6 @@ def test_early_nodes_wait_and_name_the_missing_peer(tmp_path, count):
             host.wait_for_line(f"{late.name}:{PORT}")
         if count == 3:
             early[0].wait_for_line(f"no answer from {late.name}:{PORT} (the name does not resolve)")
-            done = early[0].command("cluster", "status")
-            assert (done.returncode, f"no answer from {late.name}" in done.stderr) == (2, True), done.stderr
         assert all(map(has_no_store, early))
         late.launch()
         for host in hosts:
@@ -118,10 +116,13 @@ def test_workers_wait_for_longer_than_the_timeout_of_the_writer_role(tmp_path):
         check_one_store([first, second])
 
 
-def test_waiting_node_stops_at_sigterm(tmp_path):
+def test_waiting_node_gives_its_reason_to_cluster_status_and_stops_at_sigterm(tmp_path):
     with named_hosts(tmp_path) as (first, *_):
+        first.cluster["bind_addr"] = f":{PORT}"
         first.launch()
         first.wait_for_line("no answer from")
+        done = first.command("cluster", "status")
+        assert (done.returncode, "is waiting: a new store" in done.stderr) == (2, True), done.stderr
         assert first.stop() == 0
         assert "Traceback" not in first.log.read_text()
 
@@ -159,7 +160,7 @@ def test_addresses_that_cannot_work_are_refused(tmp_path, hosts_file, cluster, c
         assert has_no_store(host)
 
 
-def test_nodes_with_the_same_id_found_no_store(tmp_path):
+def test_nodes_with_the_same_id_found_no_store_until_it_is_corrected(tmp_path):
     with named_hosts(tmp_path, 2) as (first, second):
         second.cluster["node_id"] = "node-1"
         first.launch()
@@ -168,6 +169,11 @@ def test_nodes_with_the_same_id_found_no_store(tmp_path):
         assert "also has the id node-1" in refused.refusal()
         assert has_no_store(first)
         assert has_no_store(second)
+        for host in (first, second):
+            host.kill()
+        second.cluster["node_id"] = "node-2"
+        start_all([first, second])
+        check_one_store([first, second])
 
 
 def test_nodes_that_count_differently_wait(tmp_path):
@@ -175,8 +181,8 @@ def test_nodes_that_count_differently_wait(tmp_path):
         hosts[0].cluster["peers"] = [f"node-2:{PORT}"]
         for host in hosts:
             host.launch()
-        hosts[0].wait_for_line(f"the nodes at node-2:{PORT} count other nodes than this one")
-        hosts[2].wait_for_line(f"the nodes at node-1:{PORT} count other nodes than this one")
+        hosts[0].wait_for_line(f"the nodes at node-2:{PORT} count others")
+        hosts[2].wait_for_line(f"the nodes at node-1:{PORT} count others")
         assert all(map(has_no_store, hosts))
 
 

@@ -178,7 +178,7 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
                 members = {member["id"]: member for member in answer["members"]}
         known = [Member(member["id"], member["address"]) for member in members.values()]
     if not answers:
-        raise faults[0] if faults else Unavailable("no other node is known")
+        raise Unavailable("; ".join(map(str, faults)) or "no other node is known")
     own = ("id", "address", "in_service", "version", "applied", "refusal")
     current = [answer for answer in answers.values() if answer["in_service"]] or answers.values()
     draining = {id for answer in current for id in answer.get("draining", ())}

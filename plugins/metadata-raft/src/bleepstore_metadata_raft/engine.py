@@ -40,7 +40,7 @@ from bleepstore_metadata_raft.log_kinds import refuses
 from bleepstore_metadata_raft.log_recovery import LogRecovery
 from bleepstore_metadata_raft.log_retention import Retention
 from bleepstore_metadata_raft.log_role import LogPlan, LogRole
-from bleepstore_metadata_raft.log_start import LogStart
+from bleepstore_metadata_raft.log_start import LogStart, starting_identity
 from bleepstore_metadata_raft.log_zones import LogZones
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
@@ -315,7 +315,7 @@ class RaftEngine(SqliteEngine):
         remove_copies(self._path)
         if self._polling is None:  # the other nodes may have written since the last run of this one
             self._horizon.current_at = self._horizon.lease_end = 0
-        self._identity = identity(identity_path(self._path), self._cluster.node_id)
+        self._identity = starting_identity(self._path, self._cluster.node_id)
         await self._discovery.find_own_entries()
         others = self.other_addresses
         if self._start_check is None:

@@ -43,11 +43,11 @@ NO_LOG_SERVER = (
 SILENT = "a new store needs all nodes in cluster.peers, and there is no answer from {peers}"
 SAME_NODE = "{peers} in cluster.peers lead to the same node; correct or remove one of them"
 UNDECIDED = "the nodes at {addresses} have not heard from all of their cluster.peers yet"
-OTHER_PROPOSAL = "the nodes at {addresses} count other nodes than this one; compare their cluster.peers"
-SAME_ID = (
-    "cluster.node_id: the node at {address} also has the id {id}; give each node its own id, and delete "
-    "metadata.db-node in the data directory of each node whose id you change"
+OTHER_PROPOSAL = (
+    "this node counts {nodes}, and the nodes at {addresses} count others; each node must have all others in "
+    "cluster.peers"
 )
+SAME_ID = "cluster.node_id: the node at {address} also has the id {id}; give each node its own id"
 OTHER_DATA = (
     "this node and the node at {address} have different data, and a cluster begins with one store; start all "
     "nodes but one with an empty data directory"
@@ -168,7 +168,8 @@ class FirstStart:
         if undecided := [address for address, peer in peers.items() if not peer.proposal]:
             raise _MustWait(UNDECIDED.format(addresses=", ".join(undecided)))
         if differing := [address for address, peer in peers.items() if peer.proposal != self._me.proposal]:
-            raise _MustWait(OTHER_PROPOSAL.format(addresses=", ".join(differing)))
+            counted = ", ".join(sorted(map(id_of, nodes)))
+            raise _MustWait(OTHER_PROPOSAL.format(nodes=counted, addresses=", ".join(differing)))
 
         if self._me.proposal == LogRole.CLUSTERED:
             return LogPlan(LogRole.CLUSTERED, may_found=may_found)

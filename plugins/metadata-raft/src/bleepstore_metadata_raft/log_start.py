@@ -9,12 +9,25 @@ from bleepstore_metadata_raft.first_start import FirstStart
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.log import Log
 from bleepstore_metadata_raft.log_kinds import find_log_servers, nats_log, postgres_log
-from bleepstore_metadata_raft.log_role import LogPlan, LogRole, known_role, record_role
+from bleepstore_metadata_raft.log_role import LogPlan, LogRole, known_role, log_folder, record_role
 from bleepstore_metadata_raft.node_discovery import Discovery
-from bleepstore_metadata_raft.node_identity import Identity
+from bleepstore_metadata_raft.node_identity import Identity, identity, identity_path
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.start_check import StartCheck
 from bleepstore_metadata_raft.stored_node import StoredNode, stored_node
+
+
+def starting_identity(database: Path, node_id: str) -> Identity:
+    """The identity of a starting node. ``cluster.node_id`` can change it until any log knows the node."""
+    path = identity_path(database)
+    kept = identity(path, node_id)
+    if not node_id or kept.id == node_id or log_folder(database).exists():
+        return kept
+    node = stored_node(database)
+    if node.is_member or node.is_damaged:
+        return kept
+    path.unlink()
+    return identity(path, node_id)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,8 +20,8 @@ def separate_stores(addresses: Sequence[str]) -> Problem:
         severity="critical",
         text=f"These peers belong to another store than this node: {', '.join(addresses)}. Clients see "
         "different data on them, and they have no copy of the data of this node.",
-        remedy="Send all clients to one store, and import the objects of the others into it. Then start "
-        'their nodes with empty data directories. The manual has the steps in "Cluster", "Separate stores".',
+        remedy="Send all clients to one store, and import the objects of the others into it. Then found "
+        'the cluster again with that store. The manual has the steps in "Cluster", "Separate stores".',
     )
 
 

@@ -93,7 +93,8 @@ def _silent(text: str) -> Json:
         kind="server-silent",
         severity="critical",
         text=text,
-        remedy="Start the server, or read in its log why it has stopped. In a cluster, ask another node.",
+        remedy="Start the server, or read in its log why it has stopped. A new node of a cluster logs the "
+        "peers that it waits for. If the cluster runs, ask another node.",
         since=time.time_ns() // 1_000_000,
     )
     return status_document([NodeStatus(answers=False, problems=[silent])])

@@ -16,6 +16,7 @@ from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.tls import client_context
 from bleepstore_metadata_raft.log_zones import large_zone_warnings
 from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.node_discovery import ANY, join_address, split_address
 from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -56,7 +57,15 @@ def _known_nodes(cluster: ClusterSettings) -> list[Member]:
         if not address.rpartition(":")[2].isdecimal():
             setting = "bind_addr" if address == cluster.bind_addr else "peers"
             raise CommandFailed(f"cluster.{setting}: {address} must be host:port")
-    return [Member("", address) for address in addresses]
+    return [Member("", _reachable(address)) for address in addresses]
+
+
+def _reachable(address: str) -> str:
+    """An address without a host means this machine."""
+    host, port = split_address(address)
+    if host not in ANY:
+        return address
+    return join_address("::1" if host == "[::]" else "127.0.0.1", port)
 
 
 def warnings(status: ClusterStatus, settings: Settings) -> list[str]:

@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import os
 import secrets
+import shlex
 import signal
 import socket
 import sys
@@ -170,6 +171,7 @@ def _introduction(nodes: Sequence[Node]) -> Sequence[str]:
         "",
         f"  AWS_ACCESS_KEY_ID={access_key} AWS_SECRET_ACCESS_KEY={secret_key} \\",
         f"    aws --endpoint-url {nodes[-1].url} s3 ls",
+        f"  bleepstore cluster status --config {shlex.quote(str(folder / f'{nodes[0].name}.yaml'))}",
         "",
         "Clients can use any node. If you kill a node, it is started again. Press Ctrl-C to stop all nodes.",
         "",

@@ -73,6 +73,7 @@ def leave(database: Path, *, needs_path: bool = False, as_json: bool = False) ->
     text = f"{database.parent}: ready for a single server with metadata.engine: sqlite"
     if needs_path:
         text += f" and metadata.sqlite.path: {database.absolute()}"
+    text += ", or as the first node of a new cluster"
     print_outcome({"directory": str(database.parent)}, text, *precautions.lines(), as_json=as_json)
 
 

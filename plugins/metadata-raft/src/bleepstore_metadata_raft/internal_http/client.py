@@ -36,6 +36,7 @@ IDLE = 16
 ANSWER = 16 * 1024 * 1024
 """Maximum size in bytes of an answer that is not a blob."""
 READ = 256 * 1024
+NO_REPLY = "it closed the connection without a reply: it has stopped, or its cluster.tls differs"
 
 T = TypeVar("T")
 Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter, h11.Connection]
@@ -217,7 +218,10 @@ class Call:
         reader, _, http = self._connection
         try:
             while (event := http.next_event()) is h11.NEED_DATA:
-                http.receive_data(await self._in_time(partial(reader.read, READ), self.timeout))
+                data = await self._in_time(partial(reader.read, READ), self.timeout)
+                if not data and http.their_state is h11.SEND_RESPONSE:
+                    raise self._lost(NO_REPLY)
+                http.receive_data(data)
         except (OSError, TimeoutError, h11.ProtocolError) as error:
             raise self._lost(error) from error
         return event
