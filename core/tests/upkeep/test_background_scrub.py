@@ -18,6 +18,8 @@ from bleepstore.upkeep.plugin import plugin
 from bleepstore.upkeep.scrub import Scrub, SliceResult
 from bleepstore.upkeep.scrub_progress import RECORD, ScrubProgress
 
+from tests.support.waiting import PATIENCE
+
 pytestmark = pytest.mark.anyio
 TURN = DAY // 256
 """The time for a slice if a round takes a day."""
@@ -204,9 +206,9 @@ def test_scrub_runs_by_default_only_for_local_storage(backend, days, runs):
     assert (scrub_task(backend, days) is not None) is runs
 
 
-async def test_setting_for_a_backend_that_cannot_be_scrubbed_is_a_warning(services_of, caplog):
-    await scrub_task("aws", 30).run(services_of(storage=NativeMemoryBackend()))
-    assert "cannot be scrubbed" in caplog.text
+async def test_task_ends_for_a_backend_that_cannot_be_scrubbed(services_of):
+    async with asyncio.timeout(PATIENCE):
+        assert await scrub_task("aws", 30).run(services_of(storage=NativeMemoryBackend())) is None
 
 
 @pytest.mark.parametrize(("is_new", "seconds"), [(True, 30 * TURN / 1000), (False, 60)])

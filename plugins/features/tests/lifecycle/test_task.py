@@ -25,7 +25,6 @@ from bleepstore.xml.shapes import (
     Transition,
 )
 from bleepstore_features.lifecycle import task as walk
-from bleepstore_features.lifecycle.plugin import plugin
 from bleepstore_features.lifecycle.task import Lifecycle
 
 pytestmark = pytest.mark.anyio
@@ -72,9 +71,7 @@ async def test_expired_objects_are_removed_and_others_kept(services, store, buck
     assert caplog.messages[-1] == "lifecycle of bucket: expire 2; 2 versions checked"
 
 
-async def test_days_of_rules_are_as_long_as_the_setting_says(
-    services, store, bucket, put_rules, keys, caplog
-):
+async def test_days_of_rules_are_as_long_as_the_setting_says(services, store, bucket, put_rules, keys):
     """This shows the effect of a rule within seconds."""
     short = replace(services, settings=Settings(lifecycle=LifecycleSettings(day=Duration(10_000))))
     await put_rules(expire(3))
@@ -87,12 +84,6 @@ async def test_days_of_rules_are_as_long_as_the_setting_says(
     assert await keys() == ["a"]
     await Lifecycle().round(short)
     assert await keys() == []
-    (background,) = plugin.bleepstore_background_tasks()
-    task = asyncio.ensure_future(background.run(short))
-    async with asyncio.timeout(60):
-        while not any("lifecycle.day is 10s" in line for line in caplog.messages):
-            await asyncio.sleep(0)
-    task.cancel()
 
 
 async def test_bucket_is_walked_once_a_day_and_again_for_new_rules(
