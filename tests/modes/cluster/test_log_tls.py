@@ -294,3 +294,14 @@ def test_names_that_only_their_own_nodes_resolve_are_a_problem(tmp_path: Path) -
         start_all(nodes)
         problem = wait_for(lambda: nodes[0].problems().get("log-name-unknown"), nodes[0].problems)
         assert "cannot resolve node-" in problem["text"]
+        assert "log-unavailable" not in nodes[0].problems()
+
+
+@pytest.mark.full
+def test_new_nodes_name_the_names_that_they_cannot_resolve(tmp_path: Path) -> None:
+    section = issue(NAMES).write(tmp_path)
+    with named_hosts(tmp_path, hosts_file=lambda me, _: plain_hosts(me, [me])) as nodes:
+        for node in nodes:
+            node.cluster |= {"peers": peers(ADDRESSES), "tls": section}
+            node.launch()
+        wait_for(lambda: "cannot resolve node-" in nodes[0].command("cluster", "status").stderr, "the cause")

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import json
 import logging
+import math
 import re
 import sqlite3
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
@@ -61,6 +62,7 @@ from bleepstore_metadata_raft.stall_watch import StallWatch
 from bleepstore_metadata_raft.start_check import INTERVAL, StartCheck
 from bleepstore_metadata_raft.start_wait import StartWait
 from bleepstore_metadata_raft.stored_node import stored_node
+from bleepstore_metadata_raft.waiting_server import WaitingServer
 from bleepstore_metadata_raft.writer import LogWriter
 
 SYNC_INTERVAL = 10.0
@@ -69,6 +71,8 @@ POLL_INTERVAL = 1.0
 """Seconds between two checks of the members, in a process that does not follow the log."""
 SILENCE = 60.0
 """If a node is out of service and does not answer for these seconds, its processes count as dead."""
+FOUNDING_TIME = 20.0
+"""Seconds after which a new log is overdue, and the node tells ``cluster status`` what it waits for."""
 REMOVAL_ATTEMPTS = 8
 """Number of times that the removal of a member is proposed, every :data:`POLL_INTERVAL`."""
 CUT_OFF = "this node has no contact with the other nodes and may lack their writes; check the network"
@@ -355,18 +359,31 @@ class RaftEngine(SqliteEngine):
         """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
         joining = asyncio.create_task(writer.joined(), name="joining")
         wait = StartWait()
+        server = WaitingServer(self._cluster, wait)
+        answers_at = monotonic() + FOUNDING_TIME if self._may_found else math.inf
         try:
             while not (await asyncio.wait((joining,), timeout=INTERVAL))[0]:
-                await start_check.check(asks_itself=self._polling is None)
-                if not writer.replica.joined:
+                if writer.replica.joined:
+                    await server.stop()
+                else:
                     wait.report(await self._awaited_by_new_node())
+                    if monotonic() > answers_at:
+                        await server.start()
+                await start_check.check(asks_itself=self._polling is None)
             joining.result()
         finally:
             joining.cancel()
+            await server.stop()
+
+    @property
+    def _may_found(self) -> bool:
+        return self._log_plan is None or self._log_plan.may_found
 
     async def _awaited_by_new_node(self) -> str:
         if self._cluster.log == "postgres":
             return "it has not read the log in PostgreSQL yet"
+        if self._log is not None and (names := self._log.unresolved_names):
+            return f"it cannot resolve {', '.join(names)}, the names in the certificates of its peers"
         peers = ", ".join(sorted(await self.other_addresses()) or self._cluster.peers)
         needs = "three nodes" if self.log_role is LogRole.CLUSTERED else "the node that keeps it"
         return f"it has not read the cluster's log yet, which needs {needs}; its peers are {peers or 'none'}"
@@ -412,7 +429,7 @@ class RaftEngine(SqliteEngine):
             changed=changed,
             empty_log=checkpoints.empty_log,
             failed=failed,
-            may_found=self._log_plan is None or self._log_plan.may_found,
+            may_found=self._may_found,
         )
         writer.service.earlier_runs.update(
             name for (name,) in connection.execute("SELECT name FROM log_writers")

@@ -13,17 +13,15 @@ has decided, or runs release 0.6, does not. Its NATS server then shows which log
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 
 from bleepstore.metadata import MetadataFailed
-from bleepstore.storage import StorageFault, Unavailable
+from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.cluster_status import Answer, ask_status, ask_statuses, is_same_store
-from bleepstore_metadata_raft.internal_http import server as http
 from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.tls import server_context
+from bleepstore_metadata_raft.internal_http.server import Incoming, as_json
 from bleepstore_metadata_raft.log_kinds import LogServer, find_log_servers
 from bleepstore_metadata_raft.log_role import MIN_CLUSTERED, LogPlan, LogRole
 from bleepstore_metadata_raft.membership import Member
@@ -34,6 +32,7 @@ from bleepstore_metadata_raft.node_identity import Identity, id_of
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.start_check import StartCheck
 from bleepstore_metadata_raft.start_wait import StartWait
+from bleepstore_metadata_raft.waiting_server import WaitingServer
 
 SEVERAL_STORES = "the nodes at {addresses} belong to different stores; stop those that it must not join"
 NO_LOG_SERVER = (
@@ -94,7 +93,7 @@ class FirstStart:
         self._wait = StartWait()
         self._tls_watch = TlsWatch((), nats_tls(cluster))
         """Logs the cause if the NATS server of a peer is silent only because of ``cluster.tls.log``."""
-        self._listening: contextlib.AsyncExitStack | None = None
+        self._server = WaitingServer(cluster, self._wait, {("GET", "/newcomer"): self._introduce})
 
     async def plan(self) -> LogPlan:
         """Wait until the node can decide. Raises ConfigError, MetadataFailed."""
@@ -108,7 +107,7 @@ class FirstStart:
                 await self._start_check.check(asks_itself=False)
         finally:
             watching.cancel()
-            await self._stop_listening()
+            await self._server.stop()
 
     async def _decide(self) -> LogPlan:
         unresolved = await self._discovery.check_new_node()
@@ -118,14 +117,14 @@ class FirstStart:
         self._tls_watch.servers = [join_address(host, port + 1) for host, port in map(split_address, others)]
         if members := await ask_statuses(self._client, others):
             # The members may send requests for a former node to this address.
-            await self._stop_listening()
+            await self._server.stop()
             return await self._join(members)
         if self._cluster.discovery != "static":
             # The list of nodes is open. NATS creates the log when three servers have found each other.
             return LogPlan(LogRole.CLUSTERED, may_found=True)
         if not others:
             return LogPlan(LogRole.KEEPER, may_found=True)
-        await self._listen()
+        await self._server.start()
         return await self._found(others, unresolved)
 
     # --- joining a store ------------------------------------------------------------------------------------
@@ -198,33 +197,8 @@ class FirstStart:
             if len(aliases := [alias for alias in peers if peers[alias].name == peer.name]) > 1:
                 raise _MustWait(SAME_NODE.format(peers=" and ".join(aliases)))
 
-    # --- answering the peers --------------------------------------------------------------------------------
-
-    async def _listen(self) -> None:
-        if self._listening is not None:
-            return
-
-        async def newcomer(_: http.Incoming) -> http.Answer:
-            return http.as_json(asdict(self._me))
-
-        async def status(_: http.Incoming) -> http.Answer:
-            raise Unavailable(f"is waiting: {self._wait.reason or 'it has just started'}")
-
-        routes: http.Routes = {("GET", "/newcomer"): newcomer, ("GET", "/status"): status}
-        server = http.InternalServer("", self._client.secret, routes, server_context(self._cluster.tls))
-        self._listening = contextlib.AsyncExitStack()
-        address = self._cluster.bind_addr
-        try:
-            await self._listening.enter_async_context(server.listen(address))
-        except OSError as error:
-            raise MetadataFailed(
-                f"cluster.bind_addr: cannot listen on {address}: {error.strerror}"
-            ) from error
-
-    async def _stop_listening(self) -> None:
-        listening, self._listening = self._listening, None
-        if listening is not None:
-            await listening.aclose()
+    async def _introduce(self, _: Incoming) -> bytes:
+        return as_json(asdict(self._me))
 
 
 def _as_newcomer(server: LogServer) -> Newcomer:

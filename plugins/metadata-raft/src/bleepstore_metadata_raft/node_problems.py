@@ -68,6 +68,9 @@ def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
 
 
 def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
+    log = engine.log
+    if log is not None and (log.unresolved_names or log.servers_with_other_tls):
+        return  # ``tls_problems`` has the cause, and the advice to start nodes would mislead
     if not engine.has_contact and writer.service.is_cut_off(clock()):
         yield Problem(
             kind="node-cut-off",
