@@ -51,8 +51,14 @@ class Porcupine:
         return self._each_read(writes, local) if verdict == "passed" else verdict
 
     def _each_read(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Verdict:
-        verdicts = (self._check_twice([*writes, read]) for read in reads)
-        return next((verdict for verdict in verdicts if verdict != "passed"), "passed")
+        """Reads that fit into one order also fit singly, so only groups that do not are halved."""
+        if len(reads) <= 1:
+            return self._check_twice([*writes, *reads])
+        if self.check(_without_unseen_writes([*writes, *reads])) == "passed":
+            return "passed"
+        middle = len(reads) // 2
+        verdict = self._each_read(writes, reads[:middle])
+        return self._each_read(writes, reads[middle:]) if verdict == "passed" else verdict
 
     def _check_twice(self, operations: Sequence[Operation]) -> Verdict:
         fewer = _without_unseen_writes(operations)
