@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,8 @@ from tests.modes.cluster.shortened_log import (
     wait_for_result,
 )
 from tests.release.pages.help_examples import shell_of
+from tests.support.cluster.cluster_commands import cluster
+from tests.support.cluster.cluster_nodes import PORT, client, running
 from tests.support.status_client import wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
@@ -57,3 +60,24 @@ def test_node_that_was_down_follows_the_restarted_log(tmp_path: Path) -> None:
         wait_for(lambda: all(node["in_service"] for node in intact.status()["nodes"]), "service", TIMEOUT)
         check_all_writes([intact, damaged, behind])
         wait_until_mended(intact)
+
+
+def test_log_is_restarted_although_peers_names_former_nodes(tmp_path):
+    with running(tmp_path, None) as nodes:
+        client(nodes[0]).create_bucket(Bucket="bucket")
+        client(nodes[0]).put_object(Bucket="bucket", Key="key", Body=b"bytes")
+        for node in nodes:
+            node.kill()
+        subnet = nodes[0].address.rpartition(".")[0]
+        former = [f"{subnet}.{number}:{PORT}" for number in (8, 9)]
+        for node in nodes:
+            shutil.rmtree(node.data / "metadata.db-log")
+            node.settings["cluster"]["peers"] = [*node.settings["cluster"]["peers"], *former]
+            node.launch()
+        for node in nodes:
+            node.wait_until_ready()
+        wait_for(lambda: sum(bool(one["version"]) for one in nodes[0].status().get("nodes", ())) == 3)
+        code, text = cluster(nodes[0], "restart-log", "--force")
+        assert code == 0, text
+        client(nodes[1]).put_object(Bucket="bucket", Key="after", Body=b"x")
+        assert client(nodes[2]).get_object(Bucket="bucket", Key="key")["Body"].read() == b"bytes"

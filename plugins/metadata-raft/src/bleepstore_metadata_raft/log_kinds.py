@@ -81,12 +81,18 @@ async def nats_log(
         others = await discovery.others(membership) or {membership.me.address}
         return {_beside(address, 2) for address in others}
 
+    def member_routes() -> set[str]:
+        return {_beside(member.address, 2) for member in membership.others}
+
     joins = bool(await ask_statuses(client, others))
 
     def keeps() -> bool:
         return not joins or (membership.number > 0 and me in membership.members)
 
-    server = make_server(cluster=NatsCluster(advertise=_beside(me.address, 2), routes=routes, keeps=keeps))
+    advertise = _beside(me.address, 2)
+    server = make_server(
+        cluster=NatsCluster(advertise=advertise, routes=routes, member_routes=member_routes, keeps=keeps)
+    )
     return make([mine, *(_beside(address, 1) for address in others)], copies=3, server=server)
 
 

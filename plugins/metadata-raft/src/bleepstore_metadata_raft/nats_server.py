@@ -11,7 +11,7 @@ import shutil
 import signal
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -88,6 +88,8 @@ class NatsCluster:
     """``host:port`` at which other servers reach this one."""
     routes: Callable[[], Awaitable[Iterable[str]]]
     """``host:port`` of the other known servers."""
+    member_routes: Callable[[], Collection[str]] = tuple
+    """Those of the routes that lead to members. ``cluster.peers`` may still name former ones."""
     keeps: Callable[[], bool]
     """Whether the server may keep the log. If it does, it counts for the majority, even after it stops."""
 
@@ -157,8 +159,8 @@ class NatsServer:
             self._own_host = await asyncio.to_thread(self._tls.own_host)
         self._keeps = self._cluster is None or self._store.exists()
         if self._cluster is not None:
-            self._known = await self._routes(self._cluster)
             self._keeps = self._keeps or self._cluster.keeps()
+            self._known = await self._routes(self._cluster)
         for earlier in range(self.generation):
             await asyncio.to_thread(shutil.rmtree, self._store_of(earlier), ignore_errors=True)
         self._write_configuration()
@@ -176,6 +178,9 @@ class NatsServer:
 
     async def _routes(self, cluster: NatsCluster) -> frozenset[str]:
         routes = await cluster.routes()
+        if self.generation and self._keeps and not self._store.exists():
+            # Servers with empty directories elect no leader before they are as many as their first routes.
+            routes = cluster.member_routes() or routes
         return frozenset(routes) if self._verifiable is None else await self._verifiable.translate(routes)
 
     def _write_configuration(self) -> None:
