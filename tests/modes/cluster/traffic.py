@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import random
 import threading
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
@@ -37,6 +38,7 @@ class Traffic:
     answers: Counter[str] = field(default_factory=Counter)
     """The number of replies by method and status. A request without a reply counts as 'lost'."""
     keys: list[str] = field(default_factory=lambda: [f"key-{n:06}" for n in range(KEYS)])
+    key_numbers: Iterator[int] = field(default_factory=lambda: itertools.count(KEYS))
     uses: Counter[str] = field(default_factory=Counter)
     values: dict[str, str] = field(default_factory=dict)
     """What an object with this ETag holds: the name of a write, with ``+`` where it came in parts."""
@@ -60,8 +62,8 @@ class Traffic:
         place = chance.randrange(KEYS)
         key = self.keys[place]
         self.uses[key] += 1
-        if self.uses[key] == USES:
-            self.keys[place] = f"key-{len(self.uses) + KEYS:06}"
+        if self.uses[key] >= USES:  # several threads may count at once
+            self.keys[place] = f"key-{next(self.key_numbers):06}"
         return key
 
     def learn(self, name: str, body: bytes, parts: Sequence[bytes] = ()) -> None:
