@@ -75,7 +75,7 @@ _ELEMENTS = {
     "NotificationConfiguration": "LambdaFunctionConfigurations QueueConfigurations TopicConfigurations",
     "NotificationConfigurationFilter": "Key",
     "ObjectEncryption": "SSEKMS",
-    "ObjectIdentifier": "ETag Key VersionId",
+    "ObjectIdentifier": "ETag Key LastModifiedTime Size VersionId",
     "ObjectLockConfiguration": "ObjectLockEnabled Rule",
     "ObjectLockLegalHold": "Status",
     "ObjectLockRetention": "Mode RetainUntilDate",
@@ -177,7 +177,6 @@ part, only that of the upload's algorithm is compared: the ETag identifies the p
 REFUSED = {
     *("BucketAbacStatus=Enabled", "BucketAccelerateStatus=Enabled", "MFADelete=Enabled"),
     *("CreateBucketConfiguration.Bucket", "CreateBucketConfiguration.Location"),
-    *("ObjectIdentifier.LastModifiedTime", "ObjectIdentifier.Size"),
     *("ObjectLockRetention.EventHold", "ObjectLockRetention.EventHoldDuration"),
     "DefaultRetention.DefaultEventHold",
     *("ServerSideEncryption=aws:backup", "ServerSideEncryption=aws:fsx"),

@@ -40,8 +40,8 @@ def multi_region_key(status):
     return replication(destination=f"EncryptionConfiguration(UseSourceMultiRegionKey(Status({status})))")
 
 
-def deletion(condition=""):
-    return "POST /locked?delete", f"Delete(Object(Key(key) {condition}))"
+def deletion():
+    return "POST /locked?delete", "Delete(Object(Key(key)))"
 
 
 def retention(more=""):
@@ -82,8 +82,6 @@ EXAMPLES = {
     "MFADelete=Enabled": versioning("Enabled"),
     "CreateBucketConfiguration.Bucket": ("PUT /new", "CreateBucketConfiguration(Bucket(Type(Directory)))"),
     "CreateBucketConfiguration.Location": ("PUT /new", "CreateBucketConfiguration(Location(Name(a)))"),
-    "ObjectIdentifier.LastModifiedTime": deletion("LastModifiedTime(2026-01-01T00:00:00Z)"),
-    "ObjectIdentifier.Size": deletion("Size(0)"),
     "ObjectLockRetention.EventHold": retention("EventHold(ON)"),
     "ObjectLockRetention.EventHoldDuration": retention("EventHoldDuration(Days(1))"),
     "DefaultRetention.DefaultEventHold": lock("DefaultEventHold(Days(1))"),

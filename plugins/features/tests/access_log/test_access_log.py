@@ -184,14 +184,14 @@ def test_link_with_an_encoded_question_mark_leaves_no_signature(s3: Any, server:
 
 def test_each_deleted_key_has_a_line(s3: Any) -> None:
     """Wire trap 138"""
-    objects = [{"Key": "one"}, {"Key": "two", "VersionId": "null"}, {"Key": "three", "Size": 1}]
+    objects = [{"Key": "one"}, {"Key": "two", "VersionId": "null"}, {"Key": "three", "Size": -1}]
     s3.delete_objects(Bucket="photos", Delete={"Objects": objects})
     request = wait_for_line(s3, lambda line: line["operation"] == "REST.POST.MULTI_OBJECT_DELETE")["request"]
     lines = [line for line in read_log(s3) if line["operation"] == "BATCH.DELETE.OBJECT"]
     found = sorted((line["key"], line["version"], line["status"], line["error"]) for line in lines)
     assert found == [
         ("one", "-", "204", "-"),
-        ("three", "-", "501", "NotImplemented"),
+        ("three", "-", "400", "InvalidArgument"),
         ("two", "null", "204", "-"),
     ]
     assert {line["request"] for line in lines} == {request}

@@ -269,7 +269,7 @@ class Gateway:
     async def delete(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
         """Delete an object in the cloud and then its row. Raises the errors of :meth:`write`."""
         async with self._deletes, self.keys.hold((bucket.id, command.key)):
-            if command.match:  # from a lifecycle rule, which used the date of the row
+            if command.match:  # it may compare the date of the row
                 await self._update_if_rewritten(bucket, command.key)
             for _ in range(MAX_ATTEMPTS):
                 with self.acting() as reservation:

@@ -15,14 +15,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 from typing import TypeVar
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.conditions import etags, write_condition
+from bleepstore.http.conditions import write_condition
 from bleepstore.http.object_headers import reject_mfa
-from bleepstore.metadata import Deleted, MetadataDamaged
+from bleepstore.metadata import Deleted, MetadataDamaged, Reason, Refused
 from bleepstore.metadata.commands import Condition, DeleteObject
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
@@ -32,6 +32,7 @@ from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.error_replies import FAULTS, OUTAGES, s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, wants_bypass
+from bleepstore.s3.object.delete_conditions import entry_conditions, has_size_or_date
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
@@ -157,16 +158,19 @@ async def _authorize(x: Exchange, entry: ObjectIdentifier) -> None:
     check_key(key)
     if version is not None:
         check_version_id(version)
-    if entry.size is not None or entry.last_modified_time is not None:
-        name = "Size" if entry.size is not None else "LastModifiedTime"
-        raise S3Error("NotImplemented", f"The condition {name} is supported only for directory buckets.")
     await authorize_key(x, key, version, {"s3:if-match": entry.e_tag})
 
 
 async def _delete_entry(x: Exchange, entry: ObjectIdentifier) -> DeletedObject:
     """``version_id`` is the requested version. For a new delete marker only the other two fields are set."""
-    tags = None if entry.e_tag is None else etags(entry.e_tag)
-    deleted = await _delete(x, entry.key or "", entry.version_id, Condition(if_match=tags))
+    try:
+        condition, match = await entry_conditions(x, entry)
+        deleted = await _delete(x, entry.key or "", entry.version_id, condition, match=match)
+    except Refused as refused:
+        # An absent key counts as deleted, so that a retry succeeds. With only an ETag, AWS reports an error.
+        if refused.reason is not Reason.NO_SUCH_KEY or not has_size_or_date(entry):
+            raise
+        deleted = Deleted(was_there=False)
     return DeletedObject(
         key=entry.key or "",
         version_id=entry.version_id,
@@ -176,7 +180,12 @@ async def _delete_entry(x: Exchange, entry: ObjectIdentifier) -> DeletedObject:
 
 
 async def _delete(
-    x: Exchange, key: str, version: str | None, condition: Condition, replica: Replica | None = None
+    x: Exchange,
+    key: str,
+    version: str | None,
+    condition: Condition,
+    replica: Replica | None = None,
+    match: Mapping[str, int] | None = None,
 ) -> Deleted:
     services = x.services
     command = DeleteObject(
@@ -186,6 +195,7 @@ async def _delete(
         key=key,
         version=version,
         condition=condition,
+        match=match or {},
         bypass=version is not None and await bypasses(x, key, version),
         origin=event_origin(x),
         replica=replica,
