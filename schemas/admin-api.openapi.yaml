@@ -1164,7 +1164,7 @@ paths:
               properties:
                 bucket: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,254}$"}
                 key: {type: string, maxLength: 1024, description: A key or a folder. Empty means the whole bucket.}
-                number: {type: [integer, "null"], minimum: 1, description: The backup. By default the newest one that has the key.}
+                number: {type: [integer, "null"], minimum: 1, description: "The backup. By default the newest one that has the key or the folder. Without overwrite, a folder comes from the newest one with a key that the store lacks."}
                 overwrite: {type: boolean, default: false}
                 new_key: {type: [string, "null"], maxLength: 1024, description: Another key or folder in the same bucket for the copy.}
       responses:
@@ -2568,6 +2568,7 @@ components:
             states: {type: array, items: {type: object}, description: "The first 200 results, as in bleepstore backups find --json."}
             truncated: {type: boolean, description: The search has more results.}
             number: {type: [integer, "null"], description: The backup that a copy has used.}
+            overwrite_number: {type: [integer, "null"], description: The backup that the same copy uses with overwrite.}
             restored: {type: integer}
             unchanged: {type: integer}
             failed: {type: integer}

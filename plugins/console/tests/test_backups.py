@@ -86,6 +86,28 @@ def test_existing_file_is_replaced_only_after_a_question(saving, sign_in):
     assert saving.read("papers", "2026/tax.pdf") == b"tax"
 
 
+@pytest.mark.ci
+def test_replace_of_a_folder_names_and_uses_the_newest_backup(sign_in, tmp_path):
+    store = SavedStore(tmp_path)
+    store.put({"papers/d/a": b"a1", "papers/d/b": b"b1", "papers/d/scratch": b"scratch"})
+    store.back_up()
+    with backing_up(store, "1h", forked=False) as server:
+        console = sign_in(of=server)
+        server.s3.delete_object(Bucket="papers", Key="d/scratch")
+        for key in ("d/a", "d/b"):
+            server.s3.put_object(Bucket="papers", Key=key, Body=b"edited")
+        submit(console, "run")
+        server.s3.put_object(Bucket="papers", Key="d/a", Body=b"junk")
+        page = submit(console, "copy", bucket="papers", key="d/")
+        number = re.search(r'name="number" value="(\d+)"', console.get("/backups").text)[1]
+        form = {"bucket": "papers", "key": "d/", "number": number}
+        question = text_of(console.post("/backups/copy", data=form | {"existing": "ask"}))
+        submit(console, "copy", **form, existing="replace")
+        assert [server.read("papers", key) for key in ("d/a", "d/b")] == [b"edited", b"edited"]
+    assert f"Replace uses backup {number}." in page
+    assert f"differs from backup {number} " in question
+
+
 @pytest.mark.full
 def test_other_administrator_sees_no_search_and_no_result(saving, sign_in):
     assert "2026/tax.pdf" in submit(sign_in(of=saving), "search", path="papers")

@@ -121,7 +121,7 @@ def test_folder_comes_from_the_newest_backup_with_a_key_that_the_store_lacks(ser
     served.back_up()
     output = served.get("d", status=1)
     assert "1 object (1 B) brought back, 1 already in the store, 1 not brought back, from backup 2" in output
-    assert "--overwrite --number 2" in output
+    assert "give --overwrite, which uses backup 3" in output
     assert "Earlier backups may have more" in output
     assert served.objects() == {"d/second": b"2", "d/edited": b"new", "d/kept": b"kept"}
     assert served.lines("get", "d/", status=1)[-1]["number"] == 1
@@ -130,6 +130,52 @@ def test_folder_comes_from_the_newest_backup_with_a_key_that_the_store_lacks(ser
     served.get("d/", "--at", moment, "--overwrite")
     assert served.objects()["d/edited"] == b"old"
     assert "searches all backups" in served.get("d/first", "--number", 3, status=1)
+
+
+def older_backups(output):
+    """The counts of further and of different keys, by the number that the output advises."""
+    notes = re.findall(r"has (\d+) further keys? and (\d+) different keys?: .* --number (\d+)", output)
+    return {int(number): (int(further), int(different)) for further, different, number in notes}
+
+
+@pytest.mark.ci
+def test_overwrite_uses_the_newest_backup_and_names_older_ones(served):
+    served.put({"d/a": b"a1", "d/b": b"b1", "d/scratch": b"scratch"})
+    served.back_up()
+    served.delete("d/scratch")
+    edited = {"d/a": b"a2", "d/b": b"b2"}
+    served.put(edited)
+    served.back_up()
+    for folder in ("d/", "d", ""):
+        served.put({"d/a": b"junk"})
+        output = served.get(folder, "--overwrite")
+        assert served.objects() == edited
+        assert older_backups(output) == {1: (1, 2)}
+    assert older_backups(served.get("d/a", "--overwrite")) == {1: (0, 1)}
+    summary = served.lines("get", "d/", status=1)[-1]
+    assert (summary["number"], summary["overwrite_number"]) == (1, 2)
+
+
+def test_overwrite_names_the_backup_before_a_mass_delete_among_many(served, monkeypatch):
+    monkeypatch.setattr("bleepstore_backend_local.backup.target.retrieval.older_points.MAX_NAMED", 1)
+    served.put({"d/a": b"a", "d/b": b"b"})
+    served.back_up()
+    served.put({"outside": b"of the folder"})
+    served.back_up()
+    served.delete("d/a", "d/b")
+    for content in (b"3", b"4", b"5"):
+        served.put({"d/log": content})
+        served.back_up()
+    served.delete("d/log")
+    served.back_up()
+    output = served.get("d/", "--overwrite")
+    assert served.objects()["d/log"] == b"5"
+    assert older_backups(output) == {4: (0, 1), 2: (2, 0)}
+    assert "in 2 more backups:" in output
+    change(served.point(4))
+    assert "were not compared: 4." in served.get("d/", "--overwrite")
+    change(served.point(5))
+    assert "may have a newer state" in served.get("d/", "--overwrite", status=2)
 
 
 def test_to_names_a_key_a_folder_or_a_bucket(served):

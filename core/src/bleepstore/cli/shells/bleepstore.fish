@@ -732,7 +732,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l json -d 'prin
 complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l at -x -d 'with a URL: the last backup at or before this time: 10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z (default: the newest)'
 complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l number -x -d 'with a URL: the backup with this number in `bleepstore backups`'
 complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l to -x -d 'another key or folder; a key is put into a bucket, or into a folder that ends with a slash'
-complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l overwrite -d 'replace objects that differ'
+complete -c bleepstore -n '_shtab_bleepstore_using backups get' -l overwrite -d 'replace objects that differ, by default from the newest backup that has the key or folder'
 complete -c bleepstore -n '_shtab_bleepstore_using backups get; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: data_dir of the configuration, else ./bleepstore-data)'
 complete -c bleepstore -n '_shtab_bleepstore_using backups; and test $_shtab_bleepstore_npos -eq 0' -a check -d 'Read one backup completely, to prove that it can be restored.'
 complete -c bleepstore -n '_shtab_bleepstore_using backups check' -s h -l help -d 'show this help message and exit'

@@ -15,6 +15,7 @@ from bleepstore_backend_local.backup.target.retrieval.object_arguments import (
     find_command,
     object_address,
 )
+from bleepstore_backend_local.backup.target.retrieval.older_points import note_older_points
 from bleepstore_backend_local.backup.target.retrieval.point_choice import PointChoice, folder_of
 from bleepstore_backend_local.backup.target.retrieval.point_search import PointSearch, opened_search
 from bleepstore_backend_local.backup.target.retrieval.present_store import present_store
@@ -22,14 +23,15 @@ from bleepstore_backend_local.backup.target.retrieval.retrieval_report import Re
 from bleepstore_backend_local.backup.target.retrieval.retrieval_run import RetrievalRun
 from bleepstore_backend_local.backup.target.termination import cancelled_by_sigterm, ended_by_sigterm
 
-_NOTHING = {"number": None, "restored": 0, "bytes": 0, "unchanged": 0, "failed": 0}
+_NOTHING = {"number": None, "overwrite_number": None, "restored": 0, "bytes": 0, "unchanged": 0, "failed": 0}
 
 
 def configure(parser: ArgumentParser) -> None:
     add_object_arguments(parser, "s3://BUCKET/KEY", "a key, a folder or a whole bucket")
     text = "another key or folder; a key is put into a bucket, or into a folder that ends with a slash"
     parser.add_argument("--to", type=address, metavar="s3://BUCKET/KEY", help=text)
-    parser.add_argument("--overwrite", action="store_true", help="replace objects that differ")
+    text = "replace objects that differ, by default from the newest backup that has the key or folder"
+    parser.add_argument("--overwrite", action="store_true", help=text)
 
 
 def run(options: Namespace) -> int:
@@ -75,7 +77,8 @@ def _as_stored(store: Services, named: Address) -> Address:
 async def _retrieve(
     options: Namespace, search: PointSearch, store: Services, wanted: Address, to: Address | None
 ) -> int:
-    report, choosing = search.report, PointChoice(search, store, wanted)
+    report = search.report
+    choosing = PointChoice(search, store, wanted, overwrite=options.overwrite)
     if (choice := await choosing.choose()) is None:
         search.report_unreadable()
         is_chosen = options.at is not None or options.number is not None
@@ -96,7 +99,10 @@ async def _retrieve(
         return report.finish(message, has_found=False, **_NOTHING | {"number": number})
     retrieval = RetrievalRun(options, search, store, choice, to)
     await retrieval.run()
-    if any(point.number < number for point in search.points) and (choice.is_folder or not retrieval.restored):
+    older = [point for point in search.points if point.number < number]
+    if older and options.overwrite:
+        await note_older_points(options, search, choice, older)
+    elif older and (choice.is_folder or not retrieval.restored):
         more = "more keys" if choice.is_folder else "other states"
         report.note(f"Earlier backups may have {more}: {find_command(options, choice.source)} lists them.")
     results = [
@@ -111,6 +117,7 @@ async def _retrieve(
         f"{retrieval.place}: {', '.join(results)}, from backup {number}.",
         has_found=True,
         number=number,
+        overwrite_number=choice.overwrite_number,
         restored=retrieval.restored,
         bytes=retrieval.restored_bytes,
         unchanged=retrieval.unchanged,

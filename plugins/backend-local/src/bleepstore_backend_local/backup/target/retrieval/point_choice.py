@@ -29,6 +29,8 @@ class Choice(NamedTuple):
     is_folder: bool
     owner: str
     """The owner of the bucket in the point."""
+    overwrite_number: int
+    """The point that ``--overwrite`` uses: the newest of the search that has the key or the folder."""
 
 
 def folder_of(wanted: Address) -> Address:
@@ -36,33 +38,38 @@ def folder_of(wanted: Address) -> Address:
 
 
 class PointChoice:
-    """A key comes from the newest point that has it.
+    """A key or a folder comes from the newest point that has it.
 
-    A folder comes from the newest point with a key that the store lacks, or else from the newest that has it.
+    Without ``overwrite``, a folder comes from the newest point with a key that the store lacks, if one
+    exists. That point can have outdated states of the other keys, so it must not replace them.
     """
 
-    def __init__(self, search: PointSearch, store: Services, wanted: Address) -> None:
+    def __init__(self, search: PointSearch, store: Services, wanted: Address, *, overwrite: bool) -> None:
         self._search, self._store = search, store
         self._wanted, self._folder = wanted, folder_of(wanted)
+        self._overwrite = overwrite
         self._present: BucketRecord | None = None
         self.has_similar_keys = False
         """Whether a point has keys that only begin with the name."""
 
     async def choose(self) -> Choice | None:
         """The working copy then has the point. Raises CommandFailed."""
-        search, newest = self._search, None
+        search = self._search
+        newest: Choice | None = None
         async for point in search.walk(search.points):
+            number = point.number if newest is None else newest.point.number
             if self._wanted != self._folder and (owner := self._owner(self._wanted, is_exact=True)):
                 if self._owner(self._folder):
                     search.report.note(
                         f"The backup also has the folder {self._folder}: name it with its slash."
                     )
-                return self._checked(Choice(point, self._wanted, is_folder=False, owner=owner))
+                choice = Choice(point, self._wanted, is_folder=False, owner=owner, overwrite_number=number)
+                return self._checked(choice)
             if not (owner := self._owner(self._folder)):
                 self.has_similar_keys = self.has_similar_keys or bool(self._owner(self._wanted))
                 continue
-            choice = Choice(point, self._folder, is_folder=True, owner=owner)
-            if len(search.points) == 1:
+            choice = Choice(point, self._folder, is_folder=True, owner=owner, overwrite_number=number)
+            if self._overwrite or len(search.points) == 1:
                 return self._checked(choice)
             if newest is None:
                 newest = choice

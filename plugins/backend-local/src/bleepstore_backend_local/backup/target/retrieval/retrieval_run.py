@@ -86,7 +86,9 @@ class RetrievalRun:
             self.place = self.place._replace(key=self.place.key + choice.source.key.rpartition("/")[2])
 
     async def run(self) -> None:
-        point, source, is_folder, _ = self._choice
+        point = self._choice.point
+        source = self._choice.source
+        is_folder = self._choice.is_folder
         ((count, size),) = self._search.query(_TOTALS, key_range(source, is_exact=not is_folder))
         self._report.note(
             f"{source}: {counted(count, 'object')}, {format_bytes(size)} in {describe_point(point)}."
@@ -226,10 +228,17 @@ class RetrievalRun:
         self._fail("damaged", damaged.row, fault + remedy)
 
     def _fail_as_existing(self, row: ObjectRecord) -> None:
-        text = "the store has another object with this key. To replace it, give --overwrite"
-        if len(self._search.points) > 1:
-            text += f" --number {self._choice.point.number}"
-        self._fail("exists", row, f"{text}; to keep both, --to")
+        chosen = self._choice.point.number
+        newest = self._choice.overwrite_number
+        if chosen == newest:
+            advice = f"To replace it, give --overwrite, which uses backup {newest}; to keep both, --to"
+        else:
+            # Advice to overwrite from the chosen point would also revert the intact objects.
+            advice = (
+                f"Backup {chosen} may be outdated. If the present content is wrong, give --overwrite, which "
+                f"uses backup {newest}; to keep both, --to"
+            )
+        self._fail("exists", row, f"the store has another object with this key. {advice}")
 
     def _fail(self, kind: str, row: ObjectRecord, text: str) -> None:
         self.failed += 1
