@@ -21,6 +21,7 @@ from bleepstore.objects.store import DEFAULT_ALGORITHM
 from bleepstore.s3.annotation_rules import check_encryption, requested_name, requested_prefix
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.checksum_headers import checksum_headers
+from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range
 from bleepstore.s3.documents import document, in_time
 from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers
 from bleepstore.s3.event_origin import event_origin
@@ -147,6 +148,8 @@ async def _read_text(x: Exchange) -> bytes:
     """The verified body. The request is authorized again after it."""
     x.body.require_checksum(DEFAULT_ALGORITHM)
     text = await in_time(x.body.read(MAX_VALUE_BYTES), min(x.body.length or MAX_VALUE_BYTES, MAX_VALUE_BYTES))
+    if x.headers.get(CONTENT_RANGE):
+        check_content_range(x.headers[CONTENT_RANGE], len(text))
     if not text:
         raise S3Error("InvalidRequest", "The annotation payload must be between 1 byte and 1 MiB in size.")
     try:

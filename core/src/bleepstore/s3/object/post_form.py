@@ -23,6 +23,7 @@ from bleepstore.http.object_headers import SYSTEM_HEADERS
 from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
 from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import authorize, authorize_again
+from bleepstore.s3.content_range import CONTENT_RANGE
 from bleepstore.s3.documents import XML_TYPE, in_time
 from bleepstore.s3.foreign_requests import refuse_foreign_fields
 from bleepstore.s3.object.put import put_object
@@ -113,7 +114,7 @@ async def _authenticate(x: Exchange, fields: dict[str, str]) -> PostPolicy | Non
 
 def _headers(x: Exchange, fields: dict[str, str]) -> dict[str, str]:
     """The headers of the PutObject, from the fields. Like all headers they are decoded as latin-1."""
-    headers = {name: x.headers[name] for name in _KEPT if name in x.headers}
+    headers = {name: x.headers[name] for name in (*_KEPT, CONTENT_RANGE) if name in x.headers}
     for name, value in fields.items():
         if name in _HEADERS or name.startswith(_PREFIXES):
             if not is_header(name, value):

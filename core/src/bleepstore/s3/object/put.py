@@ -16,6 +16,7 @@ from bleepstore.metadata.commands import CommitObject
 from bleepstore.objects.store import NewObject
 from bleepstore.s3.authorization import authorize_received, may_have_changed
 from bleepstore.s3.checksum_headers import checksum_headers
+from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range, check_received_range
 from bleepstore.s3.encryption_headers import encryption_headers, requested_encryption
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import lock_from_headers
@@ -30,6 +31,9 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     assert x.key is not None
     reject_part_number(x)
     reject_unsupported_headers(x.headers, x.services.settings)
+    content_range = x.headers.get(CONTENT_RANGE)
+    if content_range:
+        check_content_range(content_range, x.body.length)
     encryption, customer_key = requested_encryption(x)
     bucket = x.loaded_bucket
     default = default_class(x) if TIERING_BY_DEFAULT in bucket.documents else "STANDARD"  # saves three calls
@@ -40,6 +44,8 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     if is_replica:
         await reject_existing_replica(x)
     received = await x.services.objects.receive(x.body, NewObject(bucket, x.key, attributes, customer_key))
+    if content_range:
+        await check_received_range(content_range, received)
     if may_have_changed(x):
         owner, acl, tags, lock = await authorize_received(x, received, lambda: _requested(x))
     command = CommitObject(

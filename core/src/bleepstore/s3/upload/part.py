@@ -16,6 +16,7 @@ from bleepstore.objects.checksums import ALGORITHMS, COMPOSITE
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewPart
 from bleepstore.s3.arguments import integer
 from bleepstore.s3.authorization import authorize_received, may_have_changed
+from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range, check_received_range
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.storage import BlobMissing
 
@@ -39,6 +40,9 @@ async def upload_part(x: Exchange) -> Reply:
     bucket, upload = x.loaded_bucket, pending_upload(x)
     number = part_number(x)
     reject_unsupported_headers(x.headers, x.services.settings)
+    content_range = x.headers.get(CONTENT_RANGE)
+    if content_range:
+        check_content_range(content_range, x.body.length, part=number)
     algorithm = _check_algorithm(x, upload)
     try:
         received = await x.services.objects.receive(
@@ -47,6 +51,8 @@ async def upload_part(x: Exchange) -> Reply:
             algorithm=algorithm,
             default=upload.algorithm is None,
         )
+        if content_range:
+            await check_received_range(content_range, received, part=number)
         if may_have_changed(x):
             await authorize_received(x, received, lambda: _check_pending(x))
         checksum = received.checksum
