@@ -117,11 +117,10 @@ def test_complete_with_wrong_checksum_in_the_algorithm_of_the_upload_fails(scene
 
 
 @pytest.mark.usefixtures("unchanged")
-def test_complete_with_checksum_in_another_algorithm_gets_501_and_changes_nothing(scene):
+def test_complete_with_wrong_checksum_in_another_algorithm_fails_and_changes_nothing(scene):
     for name in set(expand(CHECKSUMS)) - {"x-amz-checksum-crc64nvme"}:
         answer = scene.send("CompleteMultipartUpload", ("header", name, wrong_checksum(name)))
-        assert answer.outcome == "501 NotImplemented", name
-        assert answer.content["Error"]["Header"] == name
+        assert answer.outcome == "400 BadDigest", name
 
 
 @pytest.mark.full

@@ -193,7 +193,7 @@ HEADERS = (
     honoured("Content-MD5", WITH_DIGEST, Fails("A" * 22 + "==", "400 BadDigest")),
     honoured("x-amz-sdk-checksum-algorithm", WITH_ALGORITHM, INVALID_REQUEST),
     honoured(CHECKSUMS, "PutObject UploadPart PutObjectAnnotation", Fails(wrong_checksum, "400 BadDigest")),
-    # Only in the algorithm of the upload. The others are refused.
+    # If the upload has an algorithm, the others are refused.
     honoured(CHECKSUMS, "CompleteMultipartUpload", TestedIn("tests/protocol/model/test_members.py")),
     honoured("x-amz-checksum-algorithm", "CopyObject CreateMultipartUpload", INVALID_REQUEST),
     honoured("x-amz-checksum-type", "{Create,Complete}MultipartUpload", INVALID_REQUEST),

@@ -44,6 +44,7 @@ from bleepstore.metadata.commands import (
 from bleepstore.metadata.encryption import ENCRYPTION, SSE_C, SSE_S3, blob_key
 from bleepstore.metadata.iam_cache import IamCache
 from bleepstore.objects.annotation_values import rekey_annotations
+from bleepstore.objects.blob_checks import check_parts, check_segments
 from bleepstore.objects.body import BodyStream, IncomingBody, Sender
 from bleepstore.objects.checksums import Checksummer, checksummer
 from bleepstore.objects.derived_commands import commit_of_copy, commit_of_part_copy, with_encryption
@@ -53,7 +54,7 @@ from bleepstore.objects.encryption.encrypted_blobs import EncryptingBlob
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.rekeying import rekey_version
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject, NewPart, ObjectStore, Received
-from bleepstore.objects.streams import clipped, open_object, open_segments
+from bleepstore.objects.streams import clipped, open_object, open_segments, segments_of
 from bleepstore.storage import Blob, BlobMissing, StagedBlob, StorageBackend, Target
 
 Copy = TypeVar("Copy", CopyObject, CopyPart)
@@ -221,6 +222,7 @@ class LocalObjects(ObjectStore):
         if encryption is not None and source.properties.attributes.encryption is not None:
             encryption = replace(encryption, data_key=source.properties.attributes.encryption.data_key)
         command = with_encryption(await self._with_etag(command, encryption), encryption)
+        await check_segments(self.storage, await segments_of(self.metadata, source, 0, source.size))
         return await self.metadata.apply(command)
 
     async def copy_part(
@@ -254,6 +256,8 @@ class LocalObjects(ObjectStore):
         self, bucket: BucketRecord, upload: UploadRecord, command: CompleteUpload
     ) -> Committed:
         """The blobs of the parts become the segments of the object."""
+        numbers = [number for first, last in command.parts for number in range(first, last + 1)]
+        await check_parts(self.metadata, self.storage, upload, numbers)
         return await self.metadata.apply(command)
 
     async def abort_upload(self, bucket: BucketRecord, upload: UploadRecord, command: AbortUpload) -> None:

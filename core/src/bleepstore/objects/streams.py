@@ -35,7 +35,7 @@ async def open_object(
     if found.inline and found.data is not None:
         data = found.data if key is None else key.cipher(found.blob or "").decrypt_all(found.data)
         return data if length == found.size else data[start : start + length]
-    segments = await _segments_of(metadata, found, start, length)
+    segments = await segments_of(metadata, found, start, length)
     return await open_segments(metadata, storage, segments, key)
 
 
@@ -68,7 +68,7 @@ def clipped(segments: Sequence[Segment], start: int, length: int) -> list[Segmen
     return covering
 
 
-async def _segments_of(
+async def segments_of(
     metadata: MetadataEngine, found: ObjectRecord, start: int, length: int
 ) -> Sequence[Segment]:
     if found.segments is not None and found.blob is None:

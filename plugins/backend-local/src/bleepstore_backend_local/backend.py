@@ -36,9 +36,11 @@ from bleepstore.storage import (
     Aside,
     BackendFailed,
     Blob,
+    BlobMissing,
     BlobReader,
     Capabilities,
     DiskStatus,
+    DiskUnavailable,
     Layout,
     Measure,
     StagedBlob,
@@ -56,7 +58,7 @@ from bleepstore_backend_local.blobs.direct_writes import bypass_cache
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.journal import Journal
 from bleepstore_backend_local.blobs.reading import LocalReader
-from bleepstore_backend_local.blobs.root_files import DISK_LIST, LOCK, STOPPED
+from bleepstore_backend_local.blobs.root_files import DISK_LIST, LOCK, STOPPED, STORE_ID
 from bleepstore_backend_local.blobs.root_opening import check_one_mount, identify_root, lock_root
 from bleepstore_backend_local.blobs.staging import LocalStaged
 
@@ -243,6 +245,18 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
+        try:
+            return await self._open(blob, start, length)
+        except BlobMissing:
+            await self.check()  # an unmounted disk seems to have lost all files
+            raise
+
+    async def check(self) -> None:
+        """Raises DiskUnavailable if the store's ``root_dir`` has vanished since the start."""
+        if self.takes_uploads and not os.access(f"{self.root}/{STORE_ID}", os.F_OK):
+            raise DiskUnavailable(f"{self.root}: has no file {STORE_ID}, so its disk seems not to be mounted")
+
+    async def _open(self, blob: Blob, start: int, length: int | None) -> BlobReader:
         path = blob_path(self.root, blob.name)
         try:
             reader = self._open_cached(path, blob, start, length)

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from bleepstore.storage import Blob, BlobMissing, Capabilities, Layout, StorageBackend, Unavailable
+from bleepstore.storage import Blob, BlobMissing, Capabilities, Damaged, Layout, StorageBackend, Unavailable
 from bleepstore.testing.scrubbed_storage import ScrubbedStorageKit
 from bleepstore.testing.storage import StorageFactory, damage_file, random_bytes
 from bleepstore_metadata_raft.internal_http import client
@@ -174,6 +174,18 @@ async def test_blob_is_missing_only_if_every_node_confirms_it(cluster):
     await cluster["b"].kill()
     with pytest.raises(Unavailable):
         await cluster["a"].files.open(blob)
+
+
+async def test_damaged_copy_proves_no_loss_while_the_other_holder_is_silent(cluster, put):
+    blob = await put(cluster["a"], b"data")
+    (other,) = cluster.having(blob) - {"a"}
+    cluster["a"].path(blob).write_bytes(b"")
+    await cluster[other].kill()
+    for name in set("abc") - {other}:
+        with pytest.raises(Unavailable):
+            await cluster[name].files.open(blob)
+    with pytest.raises(Damaged):  # the scrub still reports this copy
+        await cluster["a"].files.verify(blob)
 
 
 @pytest.mark.full

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import itertools
+import logging
 from collections.abc import Sequence
 from urllib.parse import quote
 
@@ -20,23 +21,25 @@ from bleepstore.http.headers import content_length
 from bleepstore.metadata import Checksum, Committed, PartRecord, Reason, Refused, UploadRecord
 from bleepstore.metadata._renumbered_uploads import note_renumbering, withdraw_note
 from bleepstore.metadata.commands import CompleteUpload
+from bleepstore.objects.blob_checks import PartLost
 from bleepstore.objects.checksums import ALGORITHMS, COMPOSITE, FULL_OBJECT, combine_in_turns, composite
 from bleepstore.objects.store import DEFAULT_ALGORITHM
 from bleepstore.s3.checksum_headers import checksum_fields
+from bleepstore.s3.content_range import MIN_PART_BYTES
 from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.replica_headers import requested_replica
-from bleepstore.s3.replica_protocol import REPLICA
 from bleepstore.s3.slow_reply import keep_alive_until
+from bleepstore.s3.upload.late_checksums import verify_late_checksums
 from bleepstore.s3.upload.part import MAX_PARTS
 from bleepstore.s3.version_headers import written_version
 from bleepstore.storage import BlobMissing
 from bleepstore.xml.shapes import CompletedPart, CompleteMultipartUpload, CompleteMultipartUploadResult
 
-MIN_PART_BYTES = 5 * 1024 * 1024
-"""Minimum size of all parts except the last."""
 MAX_ATTEMPTS = 8
+
+log = logging.getLogger("bleepstore.s3")
 
 
 async def complete_multipart_upload(x: Exchange) -> Reply:
@@ -70,6 +73,11 @@ async def _complete(x: Exchange, requested: Sequence[CompletedPart]) -> Reply:
         except Refused as refused:
             if refused.reason is not Reason.UPLOAD_CHANGED:
                 raise
+        except BlobMissing as fault:
+            # The blob of a replaced part is deleted, perhaps by a node that is ahead of this one.
+            await x.services.metadata.current()
+            if await _reload(x, upload) == upload:
+                raise _lost_part(x, upload, fault) from fault
         except S3Error:
             # The parts may be missing because the upload was completed or aborted after it was loaded.
             if await _reload(x, upload) == upload:
@@ -86,10 +94,7 @@ async def _commit(x: Exchange, upload: UploadRecord, command: CompleteUpload) ->
     has_gaps = len(command.parts) > 1 or command.parts[0][0] != 1
     if has_gaps:
         await note_renumbering(x.services.metadata, x.loaded_bucket.name, upload, **x.services.stamp())
-    try:
-        committed = await x.services.objects.complete_upload(x.loaded_bucket, upload, command)
-    except BlobMissing as fault:
-        raise S3Error("InvalidPart", UploadId=upload.id) from fault
+    committed = await x.services.objects.complete_upload(x.loaded_bucket, upload, command)
     if not has_gaps and committed.etag == command.etag:  # otherwise another completion was first
         await withdraw_note(x.services.metadata, upload, **x.services.stamp())
     return committed
@@ -147,6 +152,15 @@ def _invalid_part(upload: UploadRecord, requested: CompletedPart) -> S3Error:
     return S3Error("InvalidPart", UploadId=upload.id, PartNumber=number, ETag=etag)
 
 
+def _lost_part(x: Exchange, upload: UploadRecord, fault: BlobMissing) -> S3Error:
+    """Log the loss, and return the error for the client."""
+    log.warning("cannot complete the upload %s, request %s: %s", upload.id, x.request_id, fault)
+    if not isinstance(fault, PartLost):  # a cloud does not say which part it lacks
+        return S3Error("InvalidPart", UploadId=upload.id)
+    message = f"The stored data of part {fault.number} is missing or damaged. Upload this part again."
+    return S3Error("InvalidPart", message, UploadId=upload.id, PartNumber=str(fault.number))
+
+
 def _check_sizes(parts: Sequence[PartRecord]) -> None:
     for part in parts[:-1]:
         if part.size < MIN_PART_BYTES:
@@ -185,7 +199,6 @@ async def _checksum(x: Exchange, upload: UploadRecord, parts: Sequence[PartRecor
             f"The upload was created using the {kind} checksum mode. The complete request must use the same "
             "checksum mode.",
         )
-    _reject_other_algorithms(x, algorithm)
     values = [part.checksum.value if part.checksum is not None else "" for part in parts]
     if kind == COMPOSITE:
         value = composite(algorithm, values)
@@ -196,18 +209,8 @@ async def _checksum(x: Exchange, upload: UploadRecord, parts: Sequence[PartRecor
     # Some clients (minio-go) omit the number of parts after a COMPOSITE checksum.
     if declared is not None and declared not in (value, value.partition("-")[0]):
         raise S3Error("BadDigest", f"The {algorithm} you specified did not match the calculated checksum.")
+    await verify_late_checksums(x, upload, parts)
     return Checksum(algorithm=algorithm, value=value, type=kind)
-
-
-def _reject_other_algorithms(x: Exchange, algorithm: str) -> None:
-    """Raises S3Error NotImplemented for a checksum of the object that the parts cannot confirm.
-
-    The server of a replica may send the checksum that its own copy has.
-    """
-    for other in ALGORITHMS.keys() - {algorithm}:
-        if (header := ALGORITHMS[other].header) in x.headers and REPLICA not in x.headers:
-            message = f"{header} cannot be verified, because the upload has the algorithm {algorithm}. "
-            raise S3Error("NotImplemented", f"{message}Name {other} in CreateMultipartUpload.", Header=header)
 
 
 def _runs(numbers: Sequence[int]) -> tuple[tuple[int, int], ...]:

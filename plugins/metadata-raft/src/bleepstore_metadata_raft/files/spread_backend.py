@@ -125,7 +125,7 @@ class SpreadBackend(ForwardingBackend):
     ) -> RemoteReader:
         """Open a range of a blob on another node after a fault. ``passed``: members to skip.
 
-        Raises BlobMissing only if every member has answered that it has no copy.
+        Raises BlobMissing or Damaged only if every member has answered that it has no intact copy.
         """
         for member in self.copies.others(checked_name(blob.name, BlobMissing)):
             if member.id in passed:
@@ -137,7 +137,7 @@ class SpreadBackend(ForwardingBackend):
                     # A node that is down or lacks a disk is a problem in the status, and affects many reads.
                     level = logging.DEBUG if isinstance(other, Unavailable) else logging.WARNING
                     log.log(level, "blob %s cannot be read from another node: %s", blob.name, other)
-                if isinstance(fault, BlobMissing):
+                if isinstance(fault, BlobMissing) or isinstance(other, Unavailable):
                     fault = other
         raise fault
 
@@ -228,8 +228,14 @@ class SpreadBackend(ForwardingBackend):
         try:
             await self.backend.verify(blob)
         except (Damaged, BlobMissing) as fault:
-            with contextlib.suppress(OutOfSpace):  # another node has a copy, and repair creates a further one
+            try:
                 await self.replace(blob, fault)
+            except OutOfSpace:
+                pass  # another node has a copy, and repair creates a further one
+            except Unavailable:
+                if isinstance(fault, Damaged):
+                    raise fault from None  # this copy is damaged, whatever the silent node has
+                raise
 
     async def replace(self, blob: Blob, fault: StorageFault) -> None:
         """Replace this node's copy by that of another node. Raises StorageFault.
