@@ -132,7 +132,7 @@ test: $(VENV)/.tests
 	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=quick $(OPTIONS)
 
 CI_TOOLS := system-tools hostile-tools emulators porcupine helm-tools $(AXE)/.installed $(ACTIONLINT)/.installed \
-	$(CI_CLIENT_SETS:%=$(CLIENTS)/%/.installed)
+	$(CADDY)/.installed $(CI_CLIENT_SETS:%=$(CLIENTS)/%/.installed)
 
 # More of these tests wait for servers, so more of them run at once.
 test-ci test-full: JOBS = 4

@@ -26,6 +26,12 @@ $(OPTIMISED)/.installed: tests/support/system.mk
 	$(call from_conda_forge,$(OPTIMISED),python=3.11)
 	@touch $@
 
+# A reverse proxy in Go. Debian's version cannot take over a socket that listens on a free port.
+CADDY := .tools/caddy
+$(CADDY)/.installed: tests/support/system.mk
+	$(call from_conda_forge,$(@D),'caddy>=2.9')
+	@touch $@
+
 # The linter for .github/workflows.
 ACTIONLINT := .tools/actionlint
 $(ACTIONLINT)/.installed: tests/support/system.mk

@@ -187,6 +187,31 @@ async def test_an_encoding_that_a_proxy_rewrote_is_read_as_it_was_signed(
     assert (await refusal(authenticator, ask("GET", "/b/k", other))).code == "SignatureDoesNotMatch"
 
 
+@pytest.mark.parametrize(
+    ("dropped", "added", "is_valid"),
+    [
+        ({"content-length": "0"}, {}, True),
+        ({"expect": "100-continue"}, {}, True),
+        ({"expect": "100-Continue"}, {}, True),
+        ({"content-length": "0", "expect": "100-continue", "accept-encoding": "identity"}, {}, True),
+        ({"content-length": "5"}, {}, False),
+        ({"content-length": "0"}, {"content-length": "5"}, False),
+        ({"content-length": "0"}, {"transfer-encoding": "chunked"}, False),
+        ({"if-match": "0"}, {}, False),
+    ],
+)
+async def test_signed_header_may_be_dropped_only_if_the_request_means_the_same(
+    authenticator, ask, signed, dropped, added, is_valid
+):
+    headers = {name: value for name, value in signed("PUT", "/b/k", dropped).items() if name not in dropped}
+    assert all(name in headers["authorization"] for name in dropped)
+    request = ask("PUT", "/b/k", headers | added)
+    if is_valid:
+        assert await authenticator.authenticate(request)
+    else:
+        assert (await refusal(authenticator, request)).code == "SignatureDoesNotMatch"
+
+
 @pytest.mark.parametrize("where", ["header", "query"])
 async def test_session_token_is_an_invalid_token(
     authenticator: Any, ask: Any, signed: Any, presigned: Any, where: str

@@ -24,6 +24,7 @@ from bleepstore.auth.signatures.canonical import (
     string_to_sign,
 )
 from bleepstore.auth.signatures.presigned_headers import moved_headers
+from bleepstore.auth.signatures.proxy_changes import header_readings
 from bleepstore.auth.signatures.signers import signing_access_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
@@ -157,15 +158,12 @@ def _mismatch(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
 def _requests(x: Exchange, claim: Claim, path: str, values: Mapping[str, str]) -> Iterator[str]:
     """The canonical request, then the known deviations of clients and proxies."""
     query = canonical_query(x.raw_query, "X-Amz-Signature" if claim.presigned else None)
-    names, signed = claim.signer.names, claim.signer.signed
-    headers = canonical_headers(values, names)
-    yield canonical_request(x.method, path, query, headers, signed, claim.payload)
-    if "%2F" in path:
-        decoded = path.replace("%2F", "/")
-        yield canonical_request(x.method, decoded, query, headers, signed, claim.payload)
-    if "accept-encoding" in claim.signer.known and values.get("accept-encoding") != "identity":
-        # The client signed ``identity``, and a proxy changed the header.
-        changed = canonical_headers({**values, "accept-encoding": "identity"}, names)
-        yield canonical_request(x.method, path, query, changed, signed, claim.payload)
-    if claim.presigned and claim.payload != UNSIGNED and "x-amz-content-sha256" not in claim.signer.known:
-        yield canonical_request(x.method, path, query, headers, signed, UNSIGNED)
+    signer = claim.signer
+    for reading in header_readings(values, signer.known):
+        headers = canonical_headers(reading, signer.names)
+        yield canonical_request(x.method, path, query, headers, signer.signed, claim.payload)
+        if "%2F" in path:
+            decoded = path.replace("%2F", "/")
+            yield canonical_request(x.method, decoded, query, headers, signer.signed, claim.payload)
+        if claim.presigned and claim.payload != UNSIGNED and "x-amz-content-sha256" not in signer.known:
+            yield canonical_request(x.method, path, query, headers, signer.signed, UNSIGNED)
