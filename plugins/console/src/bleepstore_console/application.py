@@ -22,6 +22,7 @@ from bleepstore_console.objects import files, query_download, share
 from bleepstore_console.objects.markdown_preview import markdown_pool
 from bleepstore_console.policies import policy_editor, policy_list
 from bleepstore_console.rendering import render
+from bleepstore_console.s3_clients import RefuseS3Clients
 from bleepstore_console.server import (
     activity,
     background_tasks,
@@ -97,7 +98,7 @@ def create_console(
     application.state.failures = FailedSignIns()
     application.state.thumbnails = thumbnails.thumbnail_pool()
     application.state.markdown = markdown_pool()
-    return Guards(application, names, public_url)
+    return RefuseS3Clients(Guards(application, names, public_url), server)
 
 
 async def not_found(request: Request, error: Exception) -> Response:
