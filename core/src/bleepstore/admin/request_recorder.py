@@ -15,6 +15,7 @@ from bleepstore.exchange import EndedReply
 from bleepstore.http.address import MAX_HOST_LENGTH
 from bleepstore.monitoring.access_log import AccessLog
 from bleepstore.monitoring.reply_batches import ReplyBatches, is_of_console
+from bleepstore.s3 import unknown_domain
 
 if TYPE_CHECKING:
     from bleepstore.admin.request_tracer import Tracer
@@ -62,7 +63,7 @@ class Recorder:
             self._failures(reply)
         else:
             self._batches(reply)
-        is_refusal = status == 403 or (status == 400 and identity is ANONYMOUS)
+        is_refusal = status in (400, 403, 501) or (status > 400 and unknown_domain.may_explain_error(x))
         is_refusal = is_refusal or (reply.operation == "DeleteObjects" and hasattr(x, "refusal"))
         if is_watched or is_refusal:
             self._tracer.record(reply, is_refusal=is_refusal, is_watched=is_watched)

@@ -33,6 +33,7 @@ from bleepstore.http.request_head import Headers
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.objects.body import BodyStream
 from bleepstore.pacer import REQUEST_COST, Pacer
+from bleepstore.s3 import unknown_domain
 from bleepstore.s3.console_redirect import is_opened_by_browser, redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault, s3_error
 from bleepstore.s3.reply_observers import call_observers, fast_call
@@ -211,8 +212,10 @@ class S3Entry:
         x.error = error.code
         if error.status == 403:
             x.refusal = refusal_reason(x, error)
-        elif error.status == 400 and not hasattr(x, "authentication") and evidence_of(x) is None:
+        elif error.status in (400, 501) and (hasattr(x, "authentication") or evidence_of(x) is None):
             keep_evidence(x, error.message)  # a browser or an SDK often does not show it
+        if unknown_domain.may_explain_error(x):
+            error.message = f"{error.message.rstrip('.')}. {unknown_domain.ADVICE}"
         # A request that could not be parsed has no headers.
         control = x.raw_path.startswith(CONTROL_PATH) and ACCOUNT_ID in getattr(x, "headers", ())
         return error_reply(error, x.raw_path, x.request_id, self._host_id, control=control)

@@ -52,6 +52,7 @@ from bleepstore.s3.foreign_requests import (
 from bleepstore.s3.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
+from bleepstore.s3.unknown_domain import refuse_listing_without_bucket
 
 CONSISTENCY = "x-bleepstore-consistency"
 """If this header is ``strong``, a read of a cluster finds all writes that were acknowledged before it."""
@@ -164,6 +165,8 @@ class Pipeline:
         operation = self._table.find(x.method, scope, x.query, headers)
         if operation is None:
             refuse_foreign_method(x)
+            if scope is _SERVICE and x.method == "GET":
+                refuse_listing_without_bucket(x)
             raise self._method_not_allowed(x, scope)
         x.operation = operation
         if x.services.dialect is not None:
@@ -178,6 +181,9 @@ class Pipeline:
         x.body.authenticated(authentication)
         if authentication.plus_is_space:
             read_plus_as_space(x, self._addressing)
+        if scope is _SERVICE and operation.name == "ListBuckets":
+            # This precedes the authorization, whose refusal would name the wrong permission.
+            refuse_listing_without_bucket(x)
         moved = authentication.query_headers
         x.headers = {**headers, **moved} if moved else headers
         try:

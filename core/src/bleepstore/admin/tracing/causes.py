@@ -7,11 +7,13 @@ from collections.abc import Callable, Mapping
 from bleepstore.admin.tracing.access_denied import batch_delete_cause, denial_cause
 from bleepstore.admin.tracing.damaged_link import damaged_link
 from bleepstore.admin.tracing.refused_preflight import refused_preflight
-from bleepstore.admin.tracing.sentences import MAX_CAUSE, Cause, plain
+from bleepstore.admin.tracing.sentences import MAX_CAUSE, Cause, joined, plain
 from bleepstore.admin.tracing.unknown_key import unknown_key
 from bleepstore.admin.tracing.wrong_signatures import HostsOfKey, signature_cause
 from bleepstore.auth.refusal_reasons import evidence_of
+from bleepstore.errors import CODES
 from bleepstore.exchange import Exchange
+from bleepstore.s3 import unknown_domain
 
 _BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {
     "AccessForbidden": refused_preflight,
@@ -29,13 +31,37 @@ def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: b
     """
     if x.error == "SignatureDoesNotMatch":
         return signature_cause(x, hosts_of, may_guess=may_guess)
+    cause = _other_cause(x)
+    if unknown_domain.may_explain_error(x):
+        return Cause(*(joined(_sentence(text), unknown_domain.ADVICE) for text in cause))
+    return cause
+
+
+def _other_cause(x: Exchange) -> Cause:
     if x.error and (damage := damaged_link(x)):
         return Cause.of(damage)
     if x.error == "AccessDenied":
         return denial_cause(x)
     if not x.error and hasattr(x, "deletions"):
         return batch_delete_cause(x)
-    if isinstance(message := evidence_of(x), str):  # the signature or the request is malformed
-        return Cause.of(plain(message, MAX_CAUSE))
+    if isinstance(message := evidence_of(x), str):  # the status is 400 or 501
+        return _message_of_reply(x, message)
     explain = _BY_ERROR.get(x.error)
     return Cause.of(explain(x) if explain else "")
+
+
+def _message_of_reply(x: Exchange, message: str) -> Cause:
+    text = plain(message, MAX_CAUSE)
+    is_about_contents = hasattr(x, "authentication") and x.error != "NotImplemented"
+    if not is_about_contents:
+        return Cause.of(text)
+    # The message may quote a tag or a policy, which only readers of details may see.
+    general = CODES[x.error][1] if x.error in CODES else x.error
+    if x.operation.queries_object:  # it may even quote the data of the object
+        return Cause.of(general)
+    return Cause.of(text, general)
+
+
+def _sentence(text: str) -> str:
+    """Many messages of S3 have no full stop."""
+    return f"{text}." if text[-1:].isalnum() else text

@@ -16,6 +16,7 @@ from bleepstore.admin.tracing.sentences import Cause, quoted
 from bleepstore.admin.tracing.signature_guesses import Guess, Signed, guesses, secret_guesses
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.auth.signatures import canonical, sigv2
+from bleepstore.auth.signatures.proxy_changes import original_values
 from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim
 from bleepstore.exchange import Exchange
 
@@ -26,8 +27,12 @@ MAX_GUESSES = 44
 MAX_TEXT = 16_384
 """A request with more signed characters is not examined."""
 MAX_LISTED, MAX_LISTED_VALUE = 20, 80
-NOTHING_FITS = "None of the usual mistakes fits the signature."
-NOT_EXAMINED = "The signature was not examined, because there were too many at once or the request is large."
+_WRONG_SECRET = "The client probably has a wrong secret key."  # noqa: S105 - a sentence, not a secret
+NOTHING_FITS = f"{_WRONG_SECRET} None of the other usual mistakes fits the signature."
+NOT_EXAMINED = (
+    f"{_WRONG_SECRET} The signature was not examined, because there were too many at once or the request is "
+    "large."
+)
 CHANGED_BODY = (
     "The signature of the headers is right, but that of a chunk of the body is wrong. Check whether the body "
     "was changed after it was signed."
@@ -44,7 +49,7 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
         sent = Signed("POST", "", "", {}, claim.secret, claim.signature, is_link=False, version=4)
         may_guess = may_guess and len(claim.policy) <= MAX_TEXT
         finding = _first_fitting(secret_guesses(sent), fits) if may_guess else None
-        remedy = "Check the client's secret key, and that the form has the field `policy` as it was signed."
+        remedy = "If the key is right, check that the form has the field `policy` as it was signed."
         return Cause.of(finding or f"{NOTHING_FITS if may_guess else NOT_EXAMINED} {remedy}")
     if isinstance(claim, Claim):
         sent, fits, access_key = _sent_v4(x, claim), _check_v4(claim), claim.signer.identity.access_key
@@ -63,7 +68,7 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
             f"The header {', '.join(map(quoted, missing[:3]))} was signed, but the request does not have it. "
             "Send it with the signed value, and check that no proxy removes it."
         )
-    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} Check the client's secret key, and that"
+    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} If the key is right, check that"
     start += f" nothing on the way changed the query, the path {quoted(sent.path)} or the signed headers: "
     text = start + _listed(x, sent.headers, with_metadata=True)
     if any(map(_is_metadata, sent.headers)):
@@ -93,6 +98,10 @@ def _listed(x: Exchange, headers: Mapping[str, str | None], *, with_metadata: bo
 
 def _sent_v4(x: Exchange, claim: Claim) -> Signed:
     values = {**x.headers, **(claim.query_headers or {})}
+    # The server accepts that a proxy drops these headers, so their absence is not the cause.
+    for name, originals in original_values(values, claim.signer.known).items():
+        if name != "accept-encoding":  # it has its own guesses
+            values[name] = originals[0]
     headers = {name: values.get(name) for name in claim.signer.names}
     path, secret = x.root_path + x.raw_path, claim.signer.secret
     return Signed(x.method, path, x.raw_query, headers, secret, claim.signature, claim.presigned, version=4)

@@ -1,0 +1,61 @@
+"""Errors for a client that has the bucket in its host name, under a domain that is not in ``server.domains``.
+
+The server reads such a request as path-style: a listing has no bucket, and the first part of a key is taken
+for the bucket. Nothing here looks up the name in the host, so no reply reveals whether that bucket exists.
+"""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange
+from bleepstore.http.address import hostname
+
+ADVICE = (
+    "If the host name begins with the bucket, configure the client for path-style addressing, or add the "
+    "rest of the host name to the server's setting server.domains."
+)
+MIN_BUCKET_LENGTH = 3
+
+_LISTING_PARAMETERS = frozenset(
+    {"list-type", "encoding-type", "start-after", "fetch-owner", "versions", "uploads"}
+)
+_AMBIGUOUS_PARAMETERS = frozenset({"delimiter", "marker", "max-keys"})
+"""Parameters of ListObjects that a client may also send with ListBuckets, which ignores them."""
+
+
+def refuse_listing_without_bucket(x: Exchange) -> None:
+    """Raises S3Error InvalidRequest. SDKs would read the list of buckets as an empty list of objects."""
+    is_listing = not _LISTING_PARAMETERS.isdisjoint(x.query)
+    may_be_listing = not _AMBIGUOUS_PARAMETERS.isdisjoint(x.query)
+    if is_listing or (may_be_listing and _host_may_name_bucket(x)):
+        raise S3Error("InvalidRequest", f"This request lists objects, but names no bucket. {ADVICE}")
+
+
+def may_explain_error(x: Exchange) -> bool:
+    """Whether an unknown domain would lead to ``x.error``, so that the client should get :data:`ADVICE`."""
+    match x.error:
+        case "NoSuchBucket" | "InvalidBucketName":
+            is_typical = x.bucket is None  # otherwise the error is about the source of a copy
+        case "MethodNotAllowed":
+            is_typical = x.key is None
+        case "MalformedXML" | "MaxMessageLengthExceeded" | "AccessDenied":
+            # PutObject is taken for CreateBucket if its key has no slash.
+            is_typical = hasattr(x, "operation") and x.operation.name == "CreateBucket"
+        case _:
+            is_typical = False
+    return is_typical and _host_may_name_bucket(x)
+
+
+def _host_may_name_bucket(x: Exchange) -> bool:
+    """Whether the host has the form BUCKET.DOMAIN, and the server does not know it."""
+    name = hostname(getattr(x, "host", ""))  # a request that could not be parsed has no host
+    labels = name.split(".")
+    is_address = name.startswith("[") or labels[-1].isdecimal()
+    if is_address or len(labels) < 2 or len(labels[0]) < MIN_BUCKET_LENGTH:
+        return False
+    server = x.services.settings.server
+    if getattr(x, "is_website", False) or name == urlsplit(server.public_url or "").hostname:
+        return False
+    return not any(f".{name}".endswith(f".{hostname(domain)}") for domain in server.domains)

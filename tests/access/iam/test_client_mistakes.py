@@ -1,0 +1,130 @@
+"""The reply and the trace explain a wrong addressing style, and requests that get 400 or 501."""
+
+import json
+
+import pytest
+
+from tests.support.accounts import FIRST, Account
+from tests.support.expectations import refused
+from tests.support.query_calls import connect
+from tests.support.server import ServerProcess
+from tests.support.traced_requests import traced_request
+from tests.support.wire.signed_wire import Wire
+
+
+def serving(folder):
+    server = ServerProcess(folder, settings={"buckets": ["photos"]})
+    try:
+        yield server.start()
+    finally:
+        server.kill()
+
+
+@pytest.fixture(scope="module")
+def own(tmp_path_factory):
+    yield from serving(tmp_path_factory.mktemp("mistakes"))
+
+
+@pytest.fixture
+def unwatched(tmp_path):
+    """A server whose trace no test has read, so that it records only refusals."""
+    yield from serving(tmp_path)
+
+
+@pytest.fixture(scope="module")
+def reader(own):
+    """A user who may only list requests, without their details."""
+    iam = connect(own.url, "iam", FIRST)
+    iam.create_user(UserName="reader")
+    statement = {"Effect": "Allow", "Action": "bleepstore:ListRequests", "Resource": "*"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    iam.put_user_policy(UserName="reader", PolicyName="requests", PolicyDocument=policy)
+    key = iam.create_access_key(UserName="reader")["AccessKey"]
+    return Account(key["AccessKeyId"], key["SecretAccessKey"])
+
+
+def client_of(server, host, style, account=FIRST):
+    """A client that signs for ``host``, and connects to the server."""
+    s3 = connect(f"http://{host}", "s3", account, s3={"addressing_style": style})
+
+    def connect_to_server(request, **_):
+        name, _, target = request.url.removeprefix("http://").partition("/")
+        request.headers["Host"] = name
+        request.url = f"{server.url}/{target}"
+
+    s3.meta.events.register("before-send.s3", connect_to_server)
+    return s3
+
+
+def cause_of(server, reply):
+    return traced_request(server, id=reply["ResponseMetadata"]["RequestId"])["cause"]
+
+
+def test_trace_has_the_message_of_400_and_501_from_before_it_was_opened(unwatched):
+    server = unwatched
+    with refused("InvalidStorageClass", 400) as invalid:
+        server.s3.put_object(Bucket="photos", Key="key", StorageClass="FAST")
+    with refused("NotImplemented", 501) as unsupported:
+        server.s3.put_object(Bucket="photos", Key="key", WriteOffsetBytes=1)
+    for reply in (invalid, unsupported):
+        assert cause_of(server, reply) == reply["Error"]["Message"]
+
+
+def test_message_that_quotes_the_request_needs_the_permission_for_details(own, reader):
+    with refused("MalformedPolicy", 400) as reply:
+        own.s3.put_bucket_policy(Bucket="photos", Policy='{"private-name": 1, "Statement": []}')
+    assert "private-name" in cause_of(own, reply)
+    listed = Wire(own, reader).ask("GET", "/_bleepstore/v1/requests?after=", b"").body
+    assert b"MalformedPolicy" in listed
+    assert b"private-name" not in listed
+
+
+@pytest.mark.parametrize(
+    ("operation", "arguments", "code", "status"),
+    [
+        ("list_objects_v2", {}, "InvalidRequest", 400),
+        ("list_objects", {}, "InvalidRequest", 400),
+        ("list_object_versions", {}, "InvalidRequest", 400),
+        ("list_multipart_uploads", {}, "InvalidRequest", 400),
+        ("get_bucket_versioning", {}, "MethodNotAllowed", 405),
+        ("put_object", {"Key": "cat.jpg", "Body": b"cat"}, "MalformedXML", 400),
+        ("put_object", {"Key": "Cat.jpg", "Body": b"cat"}, "InvalidBucketName", 400),
+        ("put_object", {"Key": "pets/cat.jpg", "Body": b"cat"}, "NoSuchBucket", 404),
+    ],
+)
+def test_bucket_in_unknown_domain_names_both_remedies(own, operation, arguments, code, status):
+    s3 = client_of(own, "s3.example.test", "virtual")
+    texts = set()
+    for bucket in ("photos", "absent"):
+        with refused(code, status) as reply:
+            getattr(s3, operation)(Bucket=bucket, **arguments)
+        texts.add((reply["Error"]["Message"], cause_of(own, reply)))
+    (same_for_both_buckets,) = texts
+    for text in same_for_both_buckets:
+        assert text.count("server.domains") == text.count("path-style") == 1
+
+
+def test_restricted_user_with_unknown_domain_gets_the_remedies(own, reader):
+    s3 = client_of(own, "s3.example.test", "virtual", reader)
+    with refused("InvalidRequest", 400) as listing:
+        s3.list_objects_v2(Bucket="photos")
+    with refused("AccessDenied", 403) as upload:
+        s3.put_object(Bucket="photos", Key="cat.jpg", Body=b"cat")
+    for reply in (listing, upload):
+        assert "server.domains" in reply["Error"]["Message"]
+        assert "server.domains" in cause_of(own, reply)
+
+
+@pytest.mark.parametrize(
+    ("host", "style"), [("127.0.0.1", "path"), ("s3.example.test", "path"), ("localhost", "virtual")]
+)
+def test_missing_bucket_with_right_addressing_gets_no_advice(own, host, style):
+    with refused("NoSuchBucket", 404) as reply:
+        client_of(own, host, style).list_objects_v2(Bucket="absent")
+    assert "server.domains" not in reply["Error"]["Message"]
+
+
+def test_list_buckets_works_under_any_host_and_with_parameters_of_older_clients(own):
+    s3 = client_of(own, "storage.example.test", "path")
+    assert s3.list_buckets(Prefix="p", MaxBuckets=5)["Buckets"][0]["Name"] == "photos"
+    assert b"<Name>photos<" in Wire(own).ask("GET", "/?delimiter=%2F&max-keys=5", b"").body
