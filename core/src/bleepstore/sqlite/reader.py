@@ -43,6 +43,7 @@ from bleepstore.sqlite.concurrency.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.ddl.seal_tables import seal
 from bleepstore.sqlite.integrity import DamagedInline, record_damage, unreadable
+from bleepstore.sqlite.part_offsets import PartOffsets
 from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
     GARBAGE_COLUMNS,
@@ -127,6 +128,7 @@ class Reader:
         self.prefetcher = PagePrefetcher(path)
         self._connection = connect(path, read_only=True)
         self._long = connect(path, read_only=True)
+        self.part_offsets = PartOffsets(self._long)
         self._thread = SharedThreads(1, "bleepstore-reader")
         if not has_seal_tables(self._connection):  # an older backup
             attach_empty_seals(self._connection)

@@ -63,6 +63,7 @@ from bleepstore.sqlite.feature_reads.watch_reads import SqliteWatchReads
 from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.listings.key_ranges import KeyRange
 from bleepstore.sqlite.listings.version_listing import versions_page
+from bleepstore.sqlite.part_offsets import PartOffsets
 from bleepstore.sqlite.reader import LEVEL, Reader
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORE_BEFORE_SEQ
 from bleepstore.sqlite.rows import (
@@ -287,7 +288,8 @@ class SqliteReads(MetadataEngine):
         )
 
     async def part(self, segments: int, number: int) -> tuple[int, PartRecord] | None:
-        return await self._reader.long(lambda db: _part(db, segments, number))
+        offsets = self._reader.part_offsets
+        return await self._reader.long(lambda db: _part(db, offsets, segments, number))
 
     async def part_segments(self, segments: int, number: int) -> tuple[PartRecord, Sequence[Segment]] | None:
         rows = await self._reader.rows(_PART_SEGMENTS, (segments, number))
@@ -445,15 +447,17 @@ def _buckets_page(
     return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
 
 
-def _part(db: sqlite3.Connection, segments: int, number: int) -> tuple[int, PartRecord] | None:
+def _part(
+    db: sqlite3.Connection, offsets: PartOffsets, segments: int, number: int
+) -> tuple[int, PartRecord] | None:
     row = db.execute(_PART, (segments, number)).fetchone()
     check(db, "segments", segments, number)
     if row is None or row[0] is not None:
         check(db, "parts", segments, number)
         return None if row is None else (row[0], part_record(row[1:]))
     # The segments of a part say where it begins, but an empty part and an object of native layout have none.
-    ((start,),) = checked_rows(db, "sum(size)", "parts", "list = ?1 AND number <= ?2", (segments, number))
-    return None if start is None else (start - row[2], part_record(row[1:]))
+    end = offsets.end_of(segments, number)
+    return None if end is None else (end - row[2], part_record(row[1:]))
 
 
 def _usage(db: sqlite3.Connection, owner: str, bucket: int) -> Usage:
