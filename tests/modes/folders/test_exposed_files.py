@@ -109,6 +109,18 @@ def test_search_path_around_buckets_is_refused(start, tmp_path, entry):
     assert "sys.path" in start()
 
 
+@pytest.mark.parametrize(
+    ("folder", "renamed"),
+    [("share", "my-share"), ("share/tools", "my-share/tools"), ("tax-info", "tax-info-files")],
+)
+def test_importable_folder_starts_after_the_advised_rename(start, tmp_path, folder, renamed):
+    Path(folder).mkdir(exist_ok=True)
+    sys.path.append(str(tmp_path))
+    old, new = re.findall(r": rename the folder (\S+) to (\S+),", start(f"state --files {folder}"))[0]
+    Path(old).rename(new)
+    assert start(f"state --files {renamed}") == ""
+
+
 def test_missing_target_of_path_file_is_refused(start, monkeypatch, tmp_path):
     write(tmp_path / "site/project.pth", b"../share/project/src\n")
     monkeypatch.setattr(site, "getsitepackages", lambda: [str(tmp_path / "site")])

@@ -34,6 +34,8 @@ class Exposure(NamedTuple):
     """The words between the file and the served folder, in the message."""
     names: tuple[str, ...] = ()
     """The path in the served folder. Excluding any of these names is a remedy."""
+    package: Path | None = None
+    """The served folder or a parent of it, if Python could import it. Renaming it is a remedy."""
 
 
 def check_places(settings: Settings, database: Path, folder: ServedFolder) -> None:
@@ -109,13 +111,15 @@ def _check(
     exposures = [exposure for file in files for exposure in reach.exposures(file)]
     if not exposures:
         return
-    file, how, names = next((one for one in exposures if not one.names), exposures[0])
+    file, how, names, package = next((one for one in exposures if not one.names), exposures[0])
     risk = "read it" if file.is_secret else "change what the server reads or runs"
     text = f"{file.name}: {file.path.absolute()} {how}"
     remedy = "move it outside of that folder" if names else "use a place that is apart from that folder"
     if file.name == DATA:
         text, remedy = f"{directory}: {DATA} {how.replace('is in a bucket of', 'is inside')}", elsewhere
     remedies = [remedy]
+    if package is not None:
+        remedies.insert(0, _how_to_rename(package))
     if not any(one.file.is_secret for one in exposures):
         remedies.append("serve the folder with --read-only")
     if names:
@@ -123,6 +127,15 @@ def _check(
     raise ConfigError(
         f"{text} the served folder {folder.path}, where clients could {risk}: {', or '.join(remedies)}"
     )
+
+
+def _how_to_rename(package: Path) -> str:
+    name = f"my-{package.name}"
+    if is_importable(name):  # because of its ending
+        name = f"{package.name}-files"
+    while os.path.lexists(package.with_name(name)):
+        name += "-files"
+    return f"rename the folder {package} to {name}, which Python does not import"
 
 
 def _hiding(exposures: Iterable[Exposure]) -> list[str]:
@@ -182,8 +195,10 @@ class Reach:
                 if self._is_served(names, changed, is_folder=not os.path.islink(step)):  # noqa: PTH114 - never raises
                     yield Exposure(changed, f"leads through {step} in a bucket of", names)
         inner = path_below(self._folder.path, end) if file.shape in ("tree", "modules") else None
-        if inner and (file.shape == "tree" or is_importable(inner[0])):
+        if inner and file.shape == "tree":
             yield Exposure(changed, "contains")
+        elif inner and is_importable(inner[0]):
+            yield Exposure(changed, "contains", package=end / inner[0])
 
     def _is_served(self, names: tuple[str, ...], file: ServerFile, *, is_folder: bool) -> bool:
         if not names or any(name in self.excluded or self._is_excluded(name) for name in names):
