@@ -144,6 +144,6 @@ async def test_empty_folders_move_and_all_else_stays(share):
         return rest != "denied/below/"
 
     remaining = await share.backend.remove_empty_folders("b/a/", allows, "b/a/target/")
-    assert remaining == ["bin/.zfs", "denied/below/", "full/file", "link"]
+    assert remaining == [" (1 excluded name)", "denied/below/", "full/file", "link"]
     assert [name for name in share.names() if "empty" in name] == ["a/target/empty", "a/target/empty/deep"]
     assert await share.backend.remove_empty_folders("b/", allows) == ()

@@ -177,3 +177,15 @@ def test_mv_reports_a_link_that_stays(mv, folder, private):
     (folder / "a/link").symlink_to("pay.txt")
     code, output = mv("a/", "b/")
     assert (code, "still in the served folder: a/link" in output) == (1, True)
+
+
+def test_mv_and_console_count_excluded_names_and_show_none(mv, console, folder, private):
+    write(folder / "a/.Trash-secret/file")
+    write(folder / "a/secret/.zfs")
+    code, output = mv("a/", "b/")
+    assert code == 1
+    assert "still in the served folder: a/ (2 excluded names)" in output
+    assert mv("b/", "a/")[0] == 0
+    page = console.post(f"/buckets/{folder.name}/moves", action="rename", folder="a/", name="b")
+    assert "a/ (2 excluded names)" in page
+    assert "secret" not in output + page

@@ -12,6 +12,7 @@ from bleepstore.storage import Unsupported
 from bleepstore.storage.disk_files import sync_open_folder
 from bleepstore.storage.file_names import ESCAPED, OURS
 from bleepstore.storage.threads import Calls
+from bleepstore.terminal import counted
 
 from bleepstore_backend_files import attributes, rights
 from bleepstore_backend_files.empty_folders import MAX_NAMES
@@ -67,7 +68,11 @@ async def remove_empty(
     empty = await calls.run_long(name, removal.find)
     refused = {path for path in empty if not await allows(_prefix(path))}
     await calls.run_long(name, removal.remove, empty, refused)
-    return sorted(removal.remaining)[:MAX_REPORTED]
+    remaining = sorted(removal.remaining)
+    if removal.excluded:
+        # Clients must not learn these names. The empty name stands for the prefix itself.
+        remaining.insert(0, f" ({counted(removal.excluded, 'excluded name')})")
+    return remaining[:MAX_REPORTED]
 
 
 def _folder_of(name: str) -> Segments | None:
@@ -97,6 +102,7 @@ class _Removal:
     def __init__(self, folder: Folder, top: Segments, destination: Segments | None) -> None:
         self._folder, self._top, self._destination = folder, top, destination
         self.remaining: list[str] = []
+        self.excluded = 0
 
     def find(self) -> list[Below]:
         """The folders that have only empty folders, each after those in it."""
@@ -128,6 +134,9 @@ class _Removal:
     def _open(self, walk: Walk, name: str, mounts: set[str], allowed: int) -> list[str] | None:
         """Enter a folder, and return its names. ``None``: the name stays."""
         path = (*walk.path, name)
+        if walk.hides(name):
+            self.excluded += 1
+            return None
         if path == self._destination:
             return None
         with contextlib.suppress(PermissionError):
