@@ -25,9 +25,9 @@ def test_setting_adds_to_the_default_and_lifts_names(tmp_path, exclude, excluded
     assert [name for name in excluded + served if settings.is_excluded(name)] == excluded
 
 
-@pytest.mark.parametrize("entry", ["", "a/b", "venv/", "..", "!", "!venv", "!.ZFS"])
+@pytest.mark.parametrize("entry", ["", "a/b", "venv/", "..", "!", "!a/b"])
 def test_entry_without_effect_is_refused(tmp_path, entry):
-    with pytest.raises(ValueError, match=r"must be one name|lifts nothing"):
+    with pytest.raises(ValueError, match="must be one name"):
         FilesSettings(path=tmp_path, exclude=(entry,))
 
 
@@ -48,7 +48,7 @@ async def test_excluded_file_is_not_found_read_replaced_or_deleted(share, key):
     with pytest.raises(Unsupported, match=r"storage\.files\.exclude"):
         await share.put(key)
     await backend.delete(blob.name, token=blob.token)
-    with pytest.raises(Unsupported):
+    with pytest.raises(Unsupported, match=r"still has 1 excluded name: |folder itself"):
         await backend.delete_bucket("b")
     await share.start(exclude=("!.zfs",))
     assert (await share.read(blob), share.names()) == (b"kept", names)
@@ -102,3 +102,26 @@ async def test_other_case_is_an_ordinary_name_if_the_file_system_tells_them_apar
         pytest.skip("this file system ignores case, which test_spelling.py covers")
     assert await share.read(await share.put("1/.ZFS/k")) == b"ours"
     assert await share.scan() == ["1/.ZFS/k", "k"]
+
+
+@both_layouts
+@pytest.mark.parametrize(
+    ("exclude", "advice"),
+    [
+        (("PRIVATE",), "--exclude=Private"),
+        (("*.key",), "'--exclude=*.KEY'"),
+        (("venv,Private",), "--exclude=venv --exclude=Private"),
+        (("venv, private,",), "--exclude=venv --exclude=Private"),
+        (("PRIVATE", "Private"), None),
+        (("Private,old",), None),
+        (("notes",), None),
+        (("absent", "a,c", "!private", "HOURLY", "STORE"), None),
+    ],
+)
+async def test_name_without_a_match_warns_if_it_nearly_matches(share, as_bucket, exclude, advice):
+    for key in ("1/2/Private/id.KEY", "1/Private,old", "Notes", "1/2/notes", ".zfs/hourly"):
+        share.write(key)
+    if (share.bucket / "NOTES").exists() and "," not in exclude[0]:
+        advice = None  # this file system ignores case, and so do the patterns
+    warnings = FilesSettings(path=share.root, as_bucket=as_bucket, exclude=exclude).near_misses(60)
+    assert [warning.split("`")[1] for warning in warnings] == ([advice] if advice else [])

@@ -72,7 +72,7 @@ def test_rows_below_excluded_names_are_hidden_and_kept(server):
     assert server.log_lines("hides them: docs/a/old/, docs/b/c/old, docs/old/, docs/z/old/. ")
     assert run_command("rescan", server.data, "--fix").returncode == 0
 
-    exclude(server)
+    exclude(server, "!old")
     assert [server.tags("docs", key) for key in HIDDEN[:3]] == [TAGS] * 3
     assert server.keys("docs") == sorted([*HIDDEN, *SHOWN[:-1]])
 
@@ -84,7 +84,7 @@ def test_lifecycle_skips_hidden_rows_and_delete_bucket_waits_for_their_files(ser
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
     s3.put_bucket_lifecycle_configuration(Bucket="docs", LifecycleConfiguration={"Rules": [rule]})
     wait_for(lambda: not server.keys("docs"))
-    with pytest.raises(ClientError, match=r"BucketNotEmpty.*old"):
+    with pytest.raises(ClientError, match=r"BucketNotEmpty.*4 excluded names"):
         s3.delete_bucket(Bucket="docs")
     assert all((folder / key).exists() for key in HIDDEN)
     assert not server.log_lines("ERROR")
@@ -99,4 +99,16 @@ def test_excluded_bucket_is_hidden_and_kept(server):
     for request, error in ((s3.head_bucket, "404"), (s3.delete_bucket, r"storage\.files\.exclude")):
         with pytest.raises(ClientError, match=error):
             request(Bucket="docs")
-    assert exclude(server).tags("docs", "y") == TAGS
+    assert exclude(server, "!docs").tags("docs", "y") == TAGS
+
+
+def test_uploads_at_excluded_names_are_not_listed(server):
+    for key in (*HIDDEN, *SHOWN):
+        server.s3.create_multipart_upload(Bucket="docs", Key=key)
+    exclude(server, "old")
+    for size in (1, 1000):
+        options = {"PaginationConfig": {"PageSize": size}}
+        assert paged(server, "list_multipart_uploads", "Uploads", **options) == SHOWN
+        top = paged(server, "list_multipart_uploads", "Uploads", Delimiter="/", **options)
+        assert top == ["a/", "old.txt", "older/", "y"]
+    assert [one["key"] for one in call(server, "GET", "buckets", "docs", "uploads")["uploads"]] == SHOWN

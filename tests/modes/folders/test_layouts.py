@@ -129,7 +129,7 @@ def test_commands_use_the_recorded_layout_and_names(serve: Serve, pictures: Path
     refused = run_command("serve", state, "--files", pictures, "--port", "0")
     assert refused.stderr.count("--exclude Family") == 2  # for this store, and for a new one
     server = serve(state, "--files", pictures, "--as-bucket", "pics")
-    assert server.log_lines("storage.files.exclude had Family at the last start")
+    assert server.keys("pics") == PHOTOS[1:]
 
 
 @pytest.mark.full

@@ -27,7 +27,12 @@ from bleepstore.app.hook_results import one_line
 from bleepstore.app.hooks import Hooks
 from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
-from bleepstore.app.new_store import NewStore, add_folder_advice, check_served_folder
+from bleepstore.app.new_store import (
+    NewStore,
+    add_folder_advice,
+    check_served_folder,
+    with_recorded_exclusions,
+)
 from bleepstore.app.other_servers import OtherServer
 from bleepstore.app.plugin_apis import plugin_apis
 from bleepstore.app.plugin_manager import Manager, Replacement
@@ -502,6 +507,8 @@ class App:
         self.engine_sections[at] = section = placed(self._settings, at, shape, self._data)
         if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
             self._folder = Path(path).parent
+            self._configured = with_recorded_exclusions(self._configured, Path(path), serves=serves)
+            self._settings = self._configured
             if self.storage is None and is_trial(Path(path)):
                 self._configured = self._settings = self._hooks.begin_trial(self._configured, Path(path))
             if serves and self._settings.storage.backend == "files":

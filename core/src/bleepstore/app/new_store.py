@@ -90,6 +90,17 @@ class NewStore:
             discard_new_store(self._database, self._objects, settings)
 
 
+def with_recorded_exclusions(settings: Settings, database: Path | None, *, serves: bool) -> Settings:
+    """The settings with the names that the store excludes from its served folder. Raises ConfigError."""
+    if database is None or settings.storage.backend != FILES:
+        return settings
+    from bleepstore.config.recorded_exclusions import for_command, for_server
+
+    if serves:
+        return for_server(settings, database.parent)
+    return for_command(settings, database.parent)
+
+
 def check_served_folder(settings: Settings, database: Path | None) -> None:
     """Raise ConfigError if the settings or the store name a folder that cannot be served in this way."""
     if database is not None and (settings.storage.backend == FILES or has_folder_record(database.parent)):

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
 from bleepstore.config.exposed_files import check_places
-from bleepstore.config.served_folder import ServedFolder, configured_folder, folder_in, folder_of_store
+from bleepstore.config.served_folder import (
+    ServedFolder,
+    configured_folder,
+    folder_in,
+    folder_of_store,
+    recorded_folder,
+)
 from bleepstore.config.served_folder import path_below as path_below
 from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
@@ -23,7 +30,13 @@ def record_text(directory: Path) -> str:
 
 
 def write_record(directory: Path, record: str) -> None:
-    """Raises OSError."""
+    """Write the record of a restored store. Raises OSError."""
+    existing = recorded_folder(directory)
+    restored = folder_in(record.encode())
+    if existing is not None and existing.exclude and restored is not None:
+        # The files are not restored, so names that were excluded after the backup are still private.
+        exclude = existing.continuing(restored).exclude
+        record = json.dumps({**json.loads(record), "exclude": exclude})
     write_file(directory / FOLDER_RECORD, record.encode())
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from argparse import ArgumentParser, Namespace
+from dataclasses import replace
 from pathlib import Path
 
 from bleepstore.cli.options import add_config_option, configuration, discover_plugins
@@ -45,15 +46,19 @@ def run(options: Namespace) -> int:
 
 def _check(options: Namespace) -> None:
     from bleepstore.app.application import App
+    from bleepstore.app.new_store import with_recorded_exclusions
     from bleepstore.backups.target_settings import backup_warnings
     from bleepstore.cli.launcher import Sources, check_exposed_files
     from bleepstore.cli.start_checks import check_configuration
-    from bleepstore.config.data_directory import is_located
-    from bleepstore.config.named_files import check_files, check_folder
+    from bleepstore.config.data_directory import database_path, is_located
+    from bleepstore.config.named_files import check_files, check_folder, exclusion_warnings
     from bleepstore.config.variable_files import minio_warnings
     from bleepstore.keys.backup_key import configured_target
 
     loaded, plugins = configuration(options.config)
+    if is_located(loaded.settings):
+        settings = with_recorded_exclusions(loaded.settings, database_path(loaded.settings), serves=True)
+        loaded = replace(loaded, settings=settings)
     warnings = [*minio_warnings(os.environ, loaded.warnings)]
     with loaded.naming_sources():
         warnings += check_configuration(loaded, plugins)
@@ -65,7 +70,7 @@ def _check(options: Namespace) -> None:
         warnings += map(loaded.with_source, backup_warnings(loaded.settings))
         warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)
         folder_warnings = check_folder(loaded.settings)
-        warnings += map(loaded.with_source, folder_warnings)
+        warnings += map(loaded.with_source, folder_warnings or exclusion_warnings(loaded.settings))
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
         if plugins.problems:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from bleepstore import __version__
 from bleepstore._values import HashableValue
 from bleepstore.app.discovery import Plugins
-from bleepstore.app.new_store import check_served_folder, other_files_warnings
+from bleepstore.app.new_store import check_served_folder, other_files_warnings, with_recorded_exclusions
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
 from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.console_port import ConsolePort, bind_console
@@ -209,7 +209,9 @@ def _read(launcher: Launcher, sources: Sources) -> tuple[Configuration, Plugins]
         raise
     warnings = loaded.warnings if sources.files is None else sources.files.warnings(loaded.warnings)
     with loaded.naming_sources():
-        return replace(loaded, settings=launcher.adjust(loaded.settings), warnings=warnings), plugins
+        settings = launcher.adjust(loaded.settings)
+        settings = with_recorded_exclusions(settings, database_path(settings), serves=True)
+        return replace(loaded, settings=settings, warnings=warnings), plugins
 
 
 def _process_warnings(settings: Settings) -> Iterator[str]:
@@ -227,14 +229,19 @@ def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:
     if settings.storage.backend != FILES or (database := database_path(settings)) is None:
         return (), ()
     from bleepstore.config.folder_layout import unserved_lines
+    from bleepstore.config.recorded_exclusions import exclusion_lines, lift_warnings
     from bleepstore.config.served_folder import banner_lines, configured_folder, start_warnings
 
     if (folder := configured_folder(settings)) is None:
         return (), ()
     if is_trial(database):
         folder = folder._replace(read_only=True)
-    lines = [*banner_lines(folder), *unserved_lines(settings, database, folder)]
-    return [*start_warnings(folder, database.parent)], lines
+    lines = [
+        *banner_lines(folder),
+        *exclusion_lines(folder.exclude),
+        *unserved_lines(settings, database, folder),
+    ]
+    return [*start_warnings(folder, database.parent), *lift_warnings(settings, database.parent)], lines
 
 
 def _banner(

@@ -255,10 +255,12 @@ def _store_configuration(options: Namespace) -> tuple[Configuration, Plugins]:
     database = database_path(loaded.settings)
     if database is None or not has_folder_record(database.parent):
         return loaded, plugins
+    from bleepstore.config.recorded_exclusions import for_command
     from bleepstore.config.served_folder import settings_for_commands
 
     values = settings_for_commands(loaded.settings, database.parent)
-    return configuration(options.config, options.directory, values, warn=False)
+    loaded, plugins = configuration(options.config, options.directory, values, warn=False)
+    return replace(loaded, settings=for_command(loaded.settings, database.parent)), plugins
 
 
 def completed(text: str, settings: Settings, options: Namespace | None = None) -> str:

@@ -43,7 +43,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--files", metavar="FOLDER", help=text)
     text = "with --files: serve FOLDER itself as the only bucket, with this name"
     parser.add_argument("--as-bucket", type=whole_bucket, metavar="NAME", help=text)
-    text = "with --files: add this name to storage.files.exclude, so that it is not served (repeatable)"
+    text = "with --files: do not serve this name, now or at later starts, until !NAME lifts it (repeatable)"
     parser.add_argument("--exclude", action="append", default=[], metavar="NAME", help=text)
     parser.add_argument("--read-only", action="store_true", help="with --files: refuse uploads and deletes")
     text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"

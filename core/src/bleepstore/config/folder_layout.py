@@ -91,9 +91,7 @@ def _check_same_layout(settings: Settings, database: Path, folder: ServedFolder)
     if earlier == folder.as_bucket or not _buckets(database):
         return
     # A start that has lost its layout may have lost its other options too.
-    folder = folder.continuing(recorded)._replace(
-        as_bucket=folder.as_bucket, read_only=folder.read_only or bool(recorded and recorded.read_only)
-    )
+    folder = folder._replace(read_only=folder.read_only or bool(recorded and recorded.read_only))
     old, new = (
         f"each folder in {folder.path} as a bucket" if name is None else f"{folder.path} as the bucket {name}"
         for name in (earlier, folder.as_bucket)

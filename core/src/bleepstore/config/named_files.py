@@ -18,6 +18,7 @@ from typing import Any
 from bleepstore.config.data_directory import FILES, database_path, is_located
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.folder_layout import check_served_store
+from bleepstore.config.recorded_exclusions import lift_warnings
 from bleepstore.http.outgoing_tls import UnusableFile, load_certificate
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import read_key_file
@@ -29,6 +30,8 @@ READ = frozenset(
 """Names of the settings, in any section, whose files the server reads."""
 CREATED = frozenset({"auth.key_file", "metadata.sqlite.path", "metadata.raft.path"})
 """Settings with files that the server creates."""
+SEARCH_TIMEOUT = 5.0
+"""Seconds for which a served folder is searched for the excluded names."""
 
 
 def check_files(
@@ -97,6 +100,18 @@ def check_folder(settings: Settings) -> list[str]:
     if is_located(settings) and (database := database_path(settings)):
         check_served_store(settings, database)
     return []
+
+
+def exclusion_warnings(settings: Settings) -> list[str]:
+    """The warnings of a start about ``storage.files.exclude``."""
+    section = settings.sections.get(f"storage.{FILES}")
+    if section is None or settings.storage.backend != FILES:
+        return []
+    warnings: list[str] = section.near_misses(SEARCH_TIMEOUT)
+    database = database_path(settings)
+    if is_located(settings) and database is not None:
+        warnings += lift_warnings(settings, database.parent)
+    return warnings
 
 
 def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:

@@ -34,6 +34,8 @@ class ServedFolder(NamedTuple):
     as_bucket: str | None = None
     """The bucket that the folder itself is. ``None``: each folder in it is a bucket."""
     exclude: tuple[str, ...] = ()
+    lifted: tuple[str, ...] = ()
+    """The names that the record no longer excludes."""
 
     def options(self) -> str:
         """The options of ``serve``."""
@@ -77,7 +79,9 @@ def folder_in(content: bytes) -> ServedFolder | None:
         if record["path"].startswith("/") and "\0" not in record["path"]:
             name, exclude = record.get("as_bucket"), tuple(map(str, record.get("exclude") or ()))
             as_bucket = None if name is None else str(name)
-            return ServedFolder(Path(record["path"]), record["read_only"] is not False, as_bucket, exclude)
+            read_only = record["read_only"] is not False
+            lifted = tuple(map(str, record.get("lifted") or ()))
+            return ServedFolder(Path(record["path"]), read_only, as_bucket, exclude, lifted)
     return None
 
 
@@ -97,11 +101,8 @@ def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]
         return values
     if settings.storage.backend != FILES:
         values |= {"storage.backend": FILES, "storage.files.path": recorded.path}
-    folder = folder_of_store(settings, recorded) or recorded
     if recorded.as_bucket is not None and "storage.files.as_bucket" not in settings.sources:
         values["storage.files.as_bucket"] = recorded.as_bucket
-    if folder.exclude or "storage.files.exclude" in settings.sources:
-        values["storage.files.exclude"] = list(folder.exclude)
     # The record is that of a command if no server has run yet.
     is_binding = settings.storage.backend != FILES or os.path.lexists(directory / NOTE)
     return values | ({"storage.files.read_only": True} if recorded.read_only and is_binding else {})
@@ -209,12 +210,6 @@ def start_warnings(folder: ServedFolder, directory: Path) -> Iterator[str]:
             f"{directory} served {recorded.path} before: its policies and lifecycle rules now apply to the "
             f"buckets of the same names in {folder.path}"
         )
-    dropped = [name for name in (recorded.exclude if recorded else ()) if name not in folder.exclude]
-    if served := [name for name in dropped if not name.startswith("!")]:
-        yield (
-            f"storage.files.exclude had {', '.join(served)} at the last start: these names are served now, "
-            "and lifecycle rules apply to them"
-        )
     if not folder.read_only and not os.access(folder.path, os.W_OK, effective_ids=True):
         yield (
             f"the user {os.geteuid()} cannot write {folder.path}, so no bucket can be created or deleted, "
@@ -227,5 +222,4 @@ def banner_lines(folder: ServedFolder) -> list[str]:
     return [
         f"  folder      {folder.path}{f', as the bucket {folder.as_bucket}' if folder.as_bucket else ''}",
         f"              {'read-only' if folder.read_only else effect}",
-        *([f"  excluded    {', '.join(folder.exclude)}"] if folder.exclude else ()),
     ]

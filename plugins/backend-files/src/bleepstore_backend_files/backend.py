@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
@@ -69,6 +70,7 @@ class FilesBackend(WatchedBackend):
         self.groups = GroupedCalls(self.calls)
         self.cached = CachedFiles(self.folder.root)
         self.drafts: set[str] = set()
+        self._near_misses: asyncio.Task[None] | None = None
 
     # --- the store --------------------------------------------------------------------------------------
 
@@ -81,7 +83,17 @@ class FilesBackend(WatchedBackend):
     async def claim(self, store_id: str) -> None:
         await self.calls.run(self.place, self.folder.mounts.claim, store_id)
 
+    def check_excluded_names(self) -> None:
+        """Warn of misspelled names. This runs in the background, because it may list the whole folder."""
+        if self.folder.root.exclude:
+            from bleepstore_backend_files.near_misses import log_near_misses
+
+            self._near_misses = asyncio.create_task(log_near_misses(self.calls, self.folder.root))
+
     async def stop(self) -> None:
+        if self._near_misses is not None:
+            self._near_misses.cancel()
+            await asyncio.wait([self._near_misses])
         await self.calls.stop()
         self.folder.mounts.stop()
 

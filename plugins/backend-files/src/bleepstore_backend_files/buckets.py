@@ -7,6 +7,7 @@ import os
 
 from bleepstore.storage import AccessRefused, Unsupported
 from bleepstore.storage.disk_files import sync_open_folder
+from bleepstore.terminal import counted
 
 from bleepstore_backend_files.drafts import is_draft
 from bleepstore_backend_files.empty_folders import remove_empty_folders
@@ -66,6 +67,7 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
     found: list[tuple[tuple[str, ...], bool]] = []
     waiting: list[tuple[str, ...]] = [(bucket,)]
     walk: Walk | None = None
+    excluded = 0
     with contextlib.ExitStack() as stack:
         while waiting:
             path = waiting.pop()
@@ -79,10 +81,15 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
             found.append((path, True))
             with os.scandir(walk.folder) as entries:
                 for entry in list(entries):
-                    if entry.is_dir(follow_symlinks=False) and not walk.hides(entry.name):
+                    if walk.hides(entry.name):
+                        excluded += 1
+                    elif entry.is_dir(follow_symlinks=False):
                         waiting.append((*path, entry.name))
                     elif is_draft(path, entry.name):
                         found.append(((*path, entry.name), False))
                     else:
                         raise Unsupported(f"the folder still has {readable('/'.join((*path, entry.name)))}")
+    if excluded:  # clients must not learn these names
+        names = counted(excluded, "excluded name")
+        raise Unsupported(f"the folder still has {names}: see the server's setting storage.files.exclude")
     return sorted(found, key=lambda entry: (len(entry[0]) == 1, DRAFTS in entry[0], -len(entry[0])))

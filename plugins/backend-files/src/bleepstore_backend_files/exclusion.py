@@ -66,7 +66,28 @@ def fault_of(entry: str) -> str | None:
     pattern = entry.removeprefix(LIFT)
     if pattern in ("", ".", "..") or "/" in pattern or "\0" in pattern:
         return "must be one name without a slash, such as venv or *.tmp. It then applies at any depth"
-    is_default = Exclusion().matches(pattern) or any(fnmatch.fnmatchcase(name, pattern) for name in DEFAULT)
-    if entry != pattern and not is_default:
-        return f"lifts nothing, because the default has only {', '.join(DEFAULT)}"
+    return None
+
+
+def lifts_default(entry: str) -> bool:
+    """Whether an entry ``!NAME`` applies to a name of the default."""
+    pattern = entry.removeprefix(LIFT)
+    return Exclusion().matches(pattern) or any(fnmatch.fnmatchcase(name, pattern) for name in DEFAULT)
+
+
+def compiled(pattern: str, flags: int = 0) -> re.Pattern[str]:
+    """One pattern, for names in their composed form."""
+    return re.compile(_expression(unicodedata.normalize("NFC", pattern)), flags)
+
+
+def lift_warning(entry: str, entries: Sequence[str], *, was_recorded: bool) -> str | None:
+    """How an entry ``!NAME`` misses its aim. ``was_recorded``: an earlier start has excluded ``NAME``."""
+    name = unicodedata.normalize("NFC", entry.removeprefix(LIFT))
+    for other in entries:
+        if not other.startswith(LIFT) and compiled(other).match(name):
+            return f"has no effect, because {other!r} is still excluded: replace it with {LIFT + other!r}"
+    if not was_recorded and not lifts_default(entry):
+        return "lifts nothing, because no default or recorded entry has this name: correct or remove it"
+    if was_recorded and lifts_default(entry) and name not in DEFAULT:
+        return "also lifts the snapshot folders and bins that it matches: to exclude them, restart without it"
     return None

@@ -19,6 +19,7 @@ from bleepstore.storage import NotMounted, ReadOnly, StoreMismatch
 from bleepstore.storage.disk_files import sync_folder, write_file
 from bleepstore.storage.native import RESERVED
 
+from bleepstore_backend_files.exclusion import LIFT, lifts_default
 from bleepstore_backend_files.folder_identity import FolderIdentity
 from bleepstore_backend_files.names import BUCKET_NAME, Segments
 from bleepstore_backend_files.record import Known, Record
@@ -119,8 +120,18 @@ class Mounts:
         return True
 
     def _settings(self) -> dict[str, object]:
-        exclude = list(self._root.exclude) or None
-        return {"path": str(self._root), "read_only": self._read_only, "exclude": exclude}
+        # The commands of release 0.6 refuse a record in which !NAME lifts no default.
+        exclude = [
+            entry for entry in self._root.exclude if not entry.startswith(LIFT) or lifts_default(entry)
+        ]
+        # With this list, later starts can tell a !NAME that has done its job from a misspelled one.
+        lifted = sorted(self._record.ever_excluded().difference(exclude))
+        return {
+            "path": str(self._root),
+            "read_only": self._read_only,
+            "exclude": exclude or None,
+            "lifted": lifted or None,
+        }
 
     def _has_lost_mark(self) -> bool:
         was_marked = self._record.was_marked()

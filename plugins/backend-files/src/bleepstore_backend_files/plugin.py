@@ -20,7 +20,10 @@ def build(context: Context) -> StorageBackend:
         return PlainTarget(context.section.path)
     from bleepstore_backend_files.backend import FilesBackend
 
-    return FilesBackend(context.section, context.directory)
+    backend = FilesBackend(context.section, context.directory)
+    if isinstance(context.section, FilesSettings):
+        context.shared[FilesBackend] = backend  # ``services.storage`` may be a plugin's wrapper around it
+    return backend
 
 
 async def _problems(services: Services) -> Iterable[Problem]:
@@ -55,8 +58,11 @@ class FilesPlugin:
         if services.settings.storage.backend == self.name:
             from bleepstore_backend_files.backend import FilesBackend
 
-            if isinstance(services.storage, FilesBackend):
-                services.storage.folder.mounts.record_server()
+            backend = services.shared.get(FilesBackend)
+            if backend is not None:
+                backend.folder.mounts.record_server()
+                if services.metadata.is_writer:
+                    backend.check_excluded_names()
 
 
 plugin = FilesPlugin()

@@ -18,6 +18,8 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage import StoreMismatch
 from bleepstore.storage.disk_files import open_locked, write_file
 
+from bleepstore_backend_files.exclusion import LIFT
+
 RECORD = "served-folders.json"
 
 Sample: TypeAlias = Mapping[str, list[int]]
@@ -82,6 +84,12 @@ class Record:
         self._load()
         return self._fields.get("as_bucket")
 
+    def ever_excluded(self) -> set[str]:
+        """The names that any start has excluded, even if they were lifted later."""
+        self._load()
+        entries = (*(self._fields.get("exclude") or ()), *(self._fields.get("lifted") or ()))
+        return {entry for entry in map(str, entries) if not entry.startswith(LIFT)}
+
     def update(self, folders: Mapping[str, Known | None], **fields: Any) -> None:
         """``None`` forgets a folder. If the disk is full, each later call tries again to write the file."""
         with self._lock:
@@ -125,7 +133,10 @@ class Record:
                 folders = {name: Known(*known) for name, known in fields.pop("folders", {}).items()}
                 self._merge(fields, folders)
             except (ValueError, TypeError, AttributeError, LookupError) as error:
-                text = "check that all folders are mounted, and then replace its content with {}"
+                text = (
+                    "check that all folders are mounted and that the next start has all names to exclude, "
+                    "and then replace its content with {}"
+                )
                 raise StoreMismatch(f"{self._file} is damaged: {text}") from error
             self._loaded = state
 

@@ -26,7 +26,8 @@ class FilesSettings(FolderSettings):
     exclude: tuple[str, ...] = setting(
         (),
         "Names that are neither served nor written, at any depth, with the wildcards of a shell. Snapshot "
-        "folders, bins and the temporary names of FUSE and NFS are always excluded, unless !NAME lifts one.",
+        "folders, bins and the temporary names of FUSE and NFS are excluded by default. They and the names "
+        "of earlier starts stay excluded, unless !NAME lifts one.",
     )
 
     def __post_init__(self) -> None:
@@ -41,3 +42,17 @@ class FilesSettings(FolderSettings):
         from bleepstore_backend_files.exclusion import Exclusion
 
         return Exclusion(self.exclude).matches(name)
+
+    def lift_warning(self, entry: str, *, was_recorded: bool) -> str | None:
+        """How an entry ``!NAME`` misses its aim. The core asks before a start."""
+        from bleepstore_backend_files.exclusion import lift_warning
+
+        return lift_warning(entry, self.exclude, was_recorded=was_recorded)
+
+    def near_misses(self, seconds: float) -> list[str]:
+        """Warnings about misspelled names, for ``config check``. Empty if the search takes longer."""
+        from bleepstore_backend_files.near_misses import NearMisses
+        from bleepstore_backend_files.root import Root
+
+        search = NearMisses(Root(self.path.absolute(), self.as_bucket, self.exclude))
+        return search.warnings() if search.advance(seconds) else []

@@ -68,7 +68,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using serve' -l workers -x -d 'numb
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l bucket -x -d 'create this bucket if it does not exist (repeatable)'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l files -xka "(__fish_complete_directories)" -d 'serve the files in FOLDER as they are: each folder in it is a bucket, and DIR has only metadata'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l as-bucket -x -d 'with --files: serve FOLDER itself as the only bucket, with this name'
-complete -c bleepstore -n '_shtab_bleepstore_using serve' -l exclude -x -d 'with --files: add this name to storage.files.exclude, so that it is not served (repeatable)'
+complete -c bleepstore -n '_shtab_bleepstore_using serve' -l exclude -x -d 'with --files: do not serve this name, now or at later starts, until !NAME lifts it (repeatable)'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l read-only -d 'with --files: refuse uploads and deletes'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l for-tests -d 'serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l lenient -d 'accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address'

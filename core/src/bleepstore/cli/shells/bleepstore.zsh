@@ -1431,7 +1431,7 @@ _shtab_bleepstore_serve_options=(
   "*--bucket[create this bucket if it does not exist (repeatable)]:NAME[:public-read]:"
   "--files[serve the files in FOLDER as they are\: each folder in it is a bucket, and DIR has only metadata]:FOLDER:_files -/"
   "--as-bucket[with --files\: serve FOLDER itself as the only bucket, with this name]:NAME:"
-  "*--exclude[with --files\: add this name to storage.files.exclude, so that it is not served (repeatable)]:NAME:"
+  "*--exclude[with --files\: do not serve this name, now or at later starts, until \!NAME lifts it (repeatable)]:NAME:"
   "--read-only[with --files\: refuse uploads and deletes]"
   "--for-tests[serve a store for tests, which can fail requests and age buckets\; DIR must be new or such a store]"
   "--lenient[accept any keys, clocks and names that tests invent\; needs --for-tests and a loopback address]"

@@ -20,10 +20,19 @@ from bleepstore.metadata import (
     MetadataEngine,
     ObjectEntry,
     ObjectRecord,
+    UploadRecord,
 )
 from bleepstore.storage.watched import WatchedBackend
 
-FILTERED = ("object", "list_objects", "list_buckets", "all_buckets", "aged_versions", "copy_versions")
+FILTERED = (
+    "object",
+    "list_objects",
+    "list_uploads",
+    "list_buckets",
+    "all_buckets",
+    "aged_versions",
+    "copy_versions",
+)
 BY_LISTING = ("list_versions", "search", "search_words")
 """The contract has an implementation of these reads that uses ``list_objects``."""
 LAST = "\U0010ffff"
@@ -45,6 +54,7 @@ class HiddenRows:
         self._object, self._list_objects = metadata.object, metadata.list_objects
         self._list_buckets, self._aged_versions = metadata.list_buckets, metadata.aged_versions
         self._all_buckets, self._copy_versions = metadata.all_buckets, metadata.copy_versions
+        self._list_uploads = metadata.list_uploads
 
     def install(self) -> None:
         """Replace the reads of the engine."""
@@ -60,6 +70,9 @@ class HiddenRows:
         """The name of a bucket that may have hidden rows."""
         if not self._may_have(bucket):
             return None
+        return await self._stored_name(bucket)
+
+    async def _stored_name(self, bucket: int) -> str | None:
         if bucket not in self._names:
             self._names = {one.id: one.name for one in await self.stored_buckets()}
         return self._names.get(bucket)
@@ -124,6 +137,33 @@ class HiddenRows:
                 return Listing(entries=entries, truncated=False)
             last = page.entries[-1]
             position = last if isinstance(last, str) else self._beyond(name, last.key)
+
+    async def list_uploads(
+        self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
+    ) -> Listing[UploadRecord]:
+        """An upload can be older than the exclusion. Scans do not see uploads, so any bucket may have one."""
+        name = await self._stored_name(bucket)
+        entries: list[UploadRecord | str] = []
+        position = after
+        while True:
+            size = max(limit + 1 - len(entries), MIN_PAGE)
+            page = await self._list_uploads(
+                bucket, prefix=prefix, delimiter=delimiter, after=position, limit=size
+            )
+            for entry in page.entries:
+                if isinstance(entry, str):
+                    below = await self.list_uploads(bucket, prefix=entry, delimiter="", after=after, limit=0)
+                    is_hidden = not below.truncated
+                    position = (entry, "")
+                else:
+                    is_hidden = name is None or self._backend.is_excluded(f"{name}/{entry.key}")
+                    position = (entry.key, entry.id)
+                if not is_hidden:
+                    if len(entries) == limit:
+                        return Listing(entries=entries, truncated=True)
+                    entries.append(entry)
+            if not page.truncated:
+                return Listing(entries=entries, truncated=False)
 
     def _beyond(self, bucket: str, key: str) -> str:
         """The position after a key. It skips the rest of an excluded folder, which can have many rows."""

@@ -13,8 +13,9 @@ from itertools import islice
 from pathlib import Path
 
 from bleepstore.backups.due_rules import due_rules
-from bleepstore.backups.folder_records import copy_record, start_line
+from bleepstore.backups.folder_records import start_line
 from bleepstore.backups.needed_files import files_to_bring_back
+from bleepstore.backups.record_texts import record_text, write_record
 from bleepstore.interprocess import system
 from bleepstore.problems import Problems
 from bleepstore.settings import Settings
@@ -244,7 +245,8 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
         notes, rules = read_notes(folder), await new.rule_lines(backup)
         async with new.locked(store_id(backup)):
             remove_store(new.database, objects)
-            copy_record(folder, new.directory)
+            if record := record_text(folder):
+                write_record(new.directory, record)
             if objects is not None:
                 damage, changes = await _copy_files(folder, new, verify=options.verify, as_json=options.json)
             advice = await asyncio.to_thread(new.put_database, backup)

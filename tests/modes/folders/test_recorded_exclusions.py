@@ -1,0 +1,140 @@
+"""A name that a server has excluded stays excluded until ``!NAME`` lifts it."""
+
+import json
+import re
+import shlex
+
+import pytest
+from bleepstore.app import create_app
+from bleepstore.secret import Secret
+from bleepstore.settings import AuthSettings, Settings, StorageSettings
+from bleepstore_backend_files.settings import FilesSettings
+
+from tests.modes.folders.folder_server import share_of, write
+from tests.support.commands import run, run_command
+from tests.support.releases.release_code import environment_of
+from tests.support.waiting import wait_for
+
+EXCLUDE = "BLEEPSTORE_STORAGE_FILES_EXCLUDE"
+PRIVATE = "private/pay.txt"
+PUBLIC = "public.txt"
+
+
+@pytest.fixture
+def server(own_server):
+    server = own_server(settings={"lifecycle": {"day": "1s"}})
+    for key in (PRIVATE, PUBLIC, ".snap/old"):
+        write(share_of(server) / "docs" / key)
+    return server
+
+
+def start(server, *names, source="option"):
+    """Start the server again with only these entries, and return the keys that it lists."""
+    if server.process is not None:
+        server.stop()
+    server.settings["storage"]["files"]["exclude"] = list(names) if source == "file" else []
+    server.environ = {EXCLUDE: ",".join(names)} if source == "variable" else {}
+    server.arguments = ["serve", str(server.data), "--config", str(server.configure()), "--port", "0"]
+    server.arguments += ["--workers", str(server.workers)]
+    if source == "option":
+        server.arguments += [f"--exclude={name}" for name in names]
+    return server.start().keys("docs")
+
+
+def warnings(server):
+    return "".join(server.log_lines("storage.files.exclude: "))
+
+
+@pytest.mark.parametrize("source", ["option", "file", "variable"])
+def test_forgotten_name_stays_excluded_until_the_advice_of_the_banner_lifts_it(server, source):
+    assert start(server, "private", source=source) == [PUBLIC]
+    assert start(server, "other", source=source) == [PUBLIC]
+    lift = shlex.split(re.findall("--exclude (.*)", server.log_tail())[0])[0]
+    for names in ([lift], [], [lift]):
+        start(server, *names, source=source)
+        wait_for(lambda: server.keys("docs") == [PRIVATE, PUBLIC])
+        assert not warnings(server)
+
+
+def test_lifecycle_rule_keeps_the_files_of_a_forgotten_name_and_a_forgotten_lift(server):
+    start(server, "private", "!.snap")
+    start(server)
+    server.workers = 2
+    assert start(server) == [PUBLIC]
+    rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
+    server.s3.put_bucket_lifecycle_configuration(Bucket="docs", LifecycleConfiguration={"Rules": [rule]})
+    wait_for(lambda: not server.keys("docs"))
+    assert all((share_of(server) / "docs" / key).exists() for key in (PRIVATE, ".snap/old"))
+
+
+def test_entries_that_miss_their_aim_cause_warnings(server):
+    start(server, "priv*", ".s*")
+    assert PRIVATE not in start(server, "!private", "!typo", "!*", "!.s*", "both", "!both", "a,public.txt")
+    assert "'!private' has no effect, because 'priv*'" in warnings(server)
+    assert "'!both' has no effect, because 'both'" in warnings(server)
+    assert "'!typo' lifts nothing" in warnings(server)
+    assert "'!.s*' also lifts" in warnings(server)
+    wait_for(lambda: "`--exclude=a --exclude=public.txt`" in warnings(server))
+
+
+def test_commands_add_names_and_lift_none(server, tmp_path):
+    write(share_of(server) / "docs/other.txt")
+    start(server)
+    start(server, "private")
+    server.stop()
+    environ = {EXCLUDE: "!private,other.txt"}
+    run_command("rescan", server.data, "--fix", env=environ)
+    run_command("export", server.data, tmp_path / "export", env=environ)
+    assert [path.name for path in (tmp_path / "export").rglob("*.txt")] == [PUBLIC]
+    assert start(server) == ["other.txt", PUBLIC]
+
+
+def test_restore_keeps_the_names_of_the_backup_and_of_the_directory(server, tmp_path):
+    start(server, "private")
+    run("backup", server.data, tmp_path / "backup")
+    start(server, "!private", PUBLIC)
+    server.stop()
+    for path in server.data.glob("metadata.db*"):
+        path.rename(tmp_path / path.name)
+    run_command("restore", server.data, tmp_path / "backup")
+    assert start(server) == []
+
+
+def test_config_check_uses_the_record_and_warns_as_a_start_does(server):
+    start(server, "private")
+    files = {"path": str(share_of(server)), "exclude": ["!typo", "a,public.txt"]}
+    settings = {
+        "storage": {"backend": "files", "files": files},
+        "metadata": {"sqlite": {"path": str(server.data / "metadata.db")}},
+    }
+    # Only the recorded name keeps this file from clients.
+    config = write(share_of(server) / "docs/private/server.yaml", json.dumps(settings).encode())
+    output = run("config", "check", config)
+    assert "'!typo' lifts nothing" in output
+    assert "'a,public.txt' matches nothing" in output
+
+
+@pytest.mark.anyio
+async def test_embedded_application_keeps_recorded_names(server):
+    for exclude in (("private",), ()):
+        settings = Settings(
+            auth=AuthSettings(access_key="embedded", secret_key=Secret("embedded-secret")),
+            storage=StorageSettings(backend="files"),
+            sections={"storage.files": FilesSettings(path=share_of(server), exclude=exclude)},
+        )
+        app = create_app(settings, data=server.data)
+        await app.start()
+        try:
+            assert await app.services.storage.stat(f"docs/{PRIVATE}") is None
+        finally:
+            await app.stop()
+
+
+def test_names_that_release_0_6_recorded_stay_excluded(server, tmp_path):
+    server.code = environment_of("8492c8f", tmp_path / "code")
+    start(server, "private", "!.snap")
+    server.code = {}
+    assert start(server) == [PUBLIC]
+    start(server, "!private")
+    # The commands of 0.6 refuse a record with this entry.
+    assert "!private" not in (server.data / "served-folders.json").read_text()
