@@ -172,6 +172,7 @@ def test_path_in_from_selects_the_records(query, result):
     [
         ("SELECT *\n  FRM S3Object", "ParseSelectMissingFrom", "found 'FRM' at line 2, column 3."),
         ("SELECT FROM S3Object", "ParseEmptySelect", "line 1, column 8"),
+        ("SELECT /* a */ 1 /* b FROM S3Object", "LexerInvalidLiteral", "column 18"),
         ("SELECT 'a FROM S3Object", "LexerInvalidLiteral", "column 8"),
         ("SELECT # FROM S3Object", "LexerInvalidChar", "column 8"),
         ("SELECT *, age FROM S3Object", "ParseAsteriskIsNotAloneInSelectList", "column 8"),

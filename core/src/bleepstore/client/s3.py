@@ -447,6 +447,11 @@ def _unicode(text: str) -> str:
     """The value of a header. S3 servers encode metadata that is not ASCII (RFC 2047)."""
     if "=?" not in text:
         return text
+    for line in text.splitlines():
+        after_last_word = line.rpartition("?=")[2]
+        if after_last_word.count("=?") > 1:
+            # For each word without an end, decode_header would read the whole rest of the line.
+            return text
     from email.errors import HeaderParseError
     from email.header import decode_header, make_header
 

@@ -23,7 +23,8 @@ from bleepstore.http.rehearsal_hooks import clock_offset
 from bleepstore.rehearsal.leniency import Leniency
 from bleepstore.s3.error_replies import CONTROL_PATH
 
-_KEY_IN_HEADER = re.compile(r"(?<=Credential=)[^/]*(?=/)")
+_KEY_IN_HEADER = re.compile(r"\A((?>.*?Credential=))([^/]*)(?=/)")
+"""The atomic group keeps the search from reading the header again for each further ``Credential=``."""
 
 
 def accept_invented_signatures(services: Services) -> None:
@@ -123,7 +124,7 @@ class _LenientV4(_AnyClockV4):
 
     async def _header(self, x: Exchange, authorization: str) -> Claim:
         # A comma in the access key would end the credential.
-        escaped = _KEY_IN_HEADER.sub(lambda key: key[0].replace(",", "%2C"), authorization, count=1)
+        escaped = _KEY_IN_HEADER.sub(lambda parts: parts[1] + parts[2].replace(",", "%2C"), authorization)
         return await super()._header(x, escaped)
 
     async def _signer(

@@ -14,8 +14,8 @@ from collections.abc import Callable
 _MARK = rb"\u0020\u0028"
 _OPEN_STRING = rb'"(?:[^"\\]|\\.)*'
 _NUMBERED = re.compile(rb'(%b)%b[0-9]+\)"' % (_OPEN_STRING, re.escape(_MARK)))
-_MEMBER = re.compile(rb'(%b")(?:(\s*:\s*)(%b"))?' % (_OPEN_STRING, _OPEN_STRING))
-"""It matches each string, so a match never begins inside one."""
+_MEMBER = re.compile(rb'(%b"?)(?:(\s*:\s*)(%b"))?' % (_OPEN_STRING, _OPEN_STRING))
+"""It matches each string, even without its closing quote, so a match never begins inside one."""
 
 
 def with_unique_sids(policy: bytes) -> bytes:

@@ -46,6 +46,9 @@ def _tokens(expression: str) -> Iterator[Token]:
                 raise QueryError("LexerInvalidLiteral", "No closing quote for the quote", position)
             raise QueryError("LexerInvalidChar", f"Invalid character {expression[offset]!r}", position)
         kind, text = match.lastgroup or "", match[0]
+        if kind == "symbol" and expression.startswith("/*", offset):
+            # Without this error, each further /* would search the rest of the expression again.
+            raise QueryError("LexerInvalidLiteral", "No closing */ for the comment", position)
         if "\n" in text:
             line, line_start = line + text.count("\n"), offset + text.rindex("\n") + 1
         offset = match.end()
