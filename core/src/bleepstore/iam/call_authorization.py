@@ -136,7 +136,8 @@ def _denied(
     error = IamError("AccessDenied", f"{text}, because {reason}" if shown else text)
     error.add_note(reason)
     permission = replace(call.x.operation.permission, action=action)
-    keep_evidence(call.x, RefusedAccess(permission, reason, resource, facts))
+    is_pattern = call.x.operation.name in ON_ACCOUNT or (action.startswith("sts:") and resource == "*")
+    keep_evidence(call.x, RefusedAccess(permission, reason, resource, facts, is_pattern=is_pattern))
     return error
 
 

@@ -6,6 +6,7 @@ import re
 from dataclasses import astuple, replace
 
 from bleepstore.access import Identity
+from bleepstore.admin.tracing.narrowest_right import named_right, narrowest_right
 from bleepstore.admin.tracing.nearest_right import (
     LISTINGS,
     nearest_rights,
@@ -123,23 +124,7 @@ def _lack(probes: Probes, actions: list[str]) -> str:
         detail = f", with the prefix {quoted(prefix)}" if prefix else ", with no prefix"
     elif x.operation.source is not None and access.permission.action.startswith("s3:GetObject"):
         detail = ", the source of the copy"
-    return f"{_caller(access.identity)} lacks {_right(probes, actions)}{detail}."
-
-
-def _right(probes: Probes, actions: list[str]) -> str:
-    return f"{plain(' and '.join(actions))} on {quoted('*' if probes.resource == ARN else probes.resource)}"
-
-
-def _grant(probes: Probes, actions: list[str]) -> str:
-    """The narrowest right for the request. The words "in a policy" follow it."""
-    access, right = probes.access, _right(probes, actions)
-    if access.permission.action not in LISTINGS or access.bucket is None:
-        return right
-    if (prefix := requested_prefix(access)) is None:
-        return f"{right}, which shows all its keys,"
-    delimiter = value_of("s3:delimiter", access)
-    level = f" and s3:delimiter {quoted(delimiter, 16)}" if delimiter and isinstance(delimiter, str) else ""
-    return f"{right}, with the condition StringEquals on s3:prefix {quoted(prefix)}{level},"
+    return f"{_caller(access.identity)} lacks {named_right(probes, actions)}{detail}."
 
 
 def _says_nothing(rule: str) -> bool:
@@ -212,7 +197,7 @@ def _sentences(subject: str, condition: Condition, access: Access) -> tuple[str,
 
 
 def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *, has_condition: bool) -> str:
-    access, wanted = probes.access, _grant(probes, actions)
+    access, wanted = probes.access, narrowest_right(probes, actions)
     if _DENY.fullmatch(rule):
         change = "the request or " if has_condition else ""
         return f"No allow overrides a deny: change {change}the rule that denies it."

@@ -41,6 +41,13 @@ def refused_preflight(x: Exchange) -> str:
         return (
             f"The preflight names {len(names)} headers, and at most {limit} are allowed. Send fewer headers."
         )
+    with_star = [text for text in (origin, *names) if "*" in text]
+    if with_star:
+        # CORS rules have no escape, so the usual advice would allow other origins or headers.
+        return (
+            f"No CORS rule allows the preflight, which names {listed(with_star)}. In a rule, `*` is a "
+            "wildcard, so do not copy it there. Send the real origin and header names."
+        )
     return _by_rules(rules, origin, method, names) if rules else _without_rules(x, origin, method, names)
 
 

@@ -58,6 +58,7 @@ class Probes:
     def __init__(self, x: Exchange, refused: RefusedAccess) -> None:
         self.access = access = refused.access(x)
         self._outside = refused.resource
+        self._is_pattern = refused.is_pattern
         identity, dialect = access.identity, x.services.dialect
         name = dialect.caller_name(access) if dialect and identity.limits else None
         self.policies = list(required_policies(identity, dialect, name))
@@ -89,6 +90,17 @@ class Probes:
         if access.bucket is None:
             return ARN + (access.exchange.bucket_name or "")
         return ARN + access.bucket.name + ("" if access.key is None else f"/{access.key}")
+
+    @property
+    def needed_resource(self) -> tuple[str, str]:
+        """The literal part of the resource, and the ``*`` after it if the request needs all such names."""
+        resource = self.resource
+        if resource == ARN and not self.is_outside:  # the list of buckets
+            return "", "*"
+        has_wildcard = self._is_pattern or self.access.key_prefix is not None
+        if has_wildcard and resource.endswith("*"):
+            return resource.removesuffix("*"), "*"
+        return resource, ""
 
     def decision(self, access: Access) -> Decision | None:
         """``None`` if it is unknown. It sets ``access.rule``."""

@@ -38,6 +38,8 @@ class RefusedAccess(NamedTuple):
     key: str | None = None
     version: str | None = None
     key_prefix: str | None = None
+    is_pattern: bool = False
+    """Whether a ``*`` in ``resource`` is a wildcard that the server chose, and not a client's text."""
 
     @classmethod
     def of(cls, access: Access, rule: str) -> RefusedAccess:
@@ -54,7 +56,8 @@ class RefusedAccess(NamedTuple):
         )
 
     def access(self, x: Exchange) -> Access:
-        fields = {name: value for name, value in self._asdict().items() if name not in ("rule", "resource")}
+        omitted = ("rule", "resource", "is_pattern")
+        fields = {name: value for name, value in self._asdict().items() if name not in omitted}
         return Access(identity=x.identity, exchange=x, **fields)
 
 

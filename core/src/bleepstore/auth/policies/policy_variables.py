@@ -28,6 +28,11 @@ def has_special_characters(text: str) -> bool:
     return _SPECIAL.search(text) is not None
 
 
+def escaped(name: str) -> str:
+    """The resource or condition value that matches only this name."""
+    return re.sub(r"[*?$]", r"${\g<0>}", name)
+
+
 def plain_text(text: str) -> str:
     """The text for a comparison without wildcards."""
     return _SPECIAL.sub(r"\1", text)

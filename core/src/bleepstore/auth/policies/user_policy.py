@@ -27,7 +27,7 @@ from bleepstore.auth.policies.policy_language import (
     read_policy,
     read_root,
 )
-from bleepstore.auth.policies.policy_variables import pattern_of
+from bleepstore.auth.policies.policy_variables import escaped, pattern_of
 from bleepstore.auth.policies.required_actions import required_actions
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.dialects import Dialect
@@ -153,6 +153,10 @@ def read_user_policy(document: str, name: str, origin: str = "", dialect: Dialec
 
 
 def _with_name(document: str, name: str) -> str:
+    # The root account's name is its access key, which can have any character. A lone $ stays, because a
+    # policy of the older version can have no escapes.
+    if "*" in name or "?" in name or "${" in name:
+        name = escaped(name)
     return _USER_NAME.sub(lambda _: json.dumps(name)[1:-1], document)
 
 

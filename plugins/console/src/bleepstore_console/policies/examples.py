@@ -25,9 +25,13 @@ class Example(NamedTuple):
     """Returns the statements for a bucket or a folder."""
 
 
+def objects_with_prefix(bucket: str, prefix: str) -> str:
+    """The resource for these objects. No character of the prefix acts as a wildcard or a variable."""
+    return ARN + bucket + "/" + re.sub(r"[*?$]", r"${\g<0>}", prefix) + "*"
+
+
 def _objects(place: str) -> str:
-    bucket, folder = bucket_and_folder(place)
-    return ARN + bucket + "/" + re.sub(r"[*?$]", r"${\g<0>}", folder) + "*"
+    return objects_with_prefix(*bucket_and_folder(place))
 
 
 def _everything(place: str) -> list[str]:
@@ -42,7 +46,8 @@ def _deny(action: str | list[str], resource: str | list[str], **more: Any) -> St
 def _home_folders(place: str) -> Statements:
     bucket, folder = bucket_and_folder(place)
     text = json.dumps(statements("read-write", f"{bucket}/{folder}<user>/"))
-    return list(json.loads(text.replace("<user>", "${aws:username}")))
+    # Only at the end of a value, because the folder's own name can contain the placeholder.
+    return list(json.loads(re.sub(r'<user>(?=(/\*)?")', "${aws:username}", text)))
 
 
 def _jobs(_: str) -> Statements:

@@ -12,6 +12,7 @@ from xml.etree.ElementTree import Element
 from bleepstore.client import Client
 from starlette.datastructures import FormData
 
+from bleepstore_console.policies.examples import objects_with_prefix
 from bleepstore_console.sections.destinations import bucket_names, destination
 from bleepstore_console.sections.documents import LOGGING, child, read_element, texts, write_element
 from bleepstore_console.sections.form_values import key_part, text
@@ -33,7 +34,7 @@ class AccessLog(NamedTuple):
             "Effect": "Allow",
             "Principal": {"Service": "logging.s3.amazonaws.com"},
             "Action": "s3:PutObject",
-            "Resource": f"arn:aws:s3:::{self.target or 'DESTINATION'}/{self.prefix}*",
+            "Resource": objects_with_prefix(self.target or "DESTINATION", self.prefix),
             "Condition": {"ArnLike": {"aws:SourceArn": f"arn:aws:s3:::{self.source}"}},
         }
         return json.dumps(statement, indent=2, ensure_ascii=False)

@@ -79,7 +79,7 @@ async def authorize_job_call(x: Exchange) -> None:
         decision = await decide_by_policies(access, resource)
     if decision is not Decision.ALLOW:
         x.refusal = access.rule or f"no policy allows {action}"
-        keep_evidence(x, RefusedAccess(x.operation.permission, x.refusal, resource))
+        keep_evidence(x, RefusedAccess(x.operation.permission, x.refusal, resource, is_pattern=True))
         raise denied(x)
     if action == "s3:CreateJob":
         refuse_session(identity, "create a job or add tasks")
