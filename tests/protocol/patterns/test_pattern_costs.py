@@ -14,7 +14,7 @@ from bleepstore.http.wildcards import Wildcard
 from bleepstore.metadata.search import key_matcher
 from bleepstore.metadata.word_search import read_words
 from bleepstore.s3.cors_headers import Patterns
-from bleepstore_backend_files.exclusion import Exclusion
+from bleepstore_backend_files.exclusion import Exclusion, compiled
 from bleepstore_select.formats.csv_quotes import QuoteCheck
 from bleepstore_select.query_error import QueryError
 from bleepstore_select.select_request import Serialization
@@ -41,6 +41,7 @@ BUILT_AT_RUN_TIME = {
     "bleepstore.http.wildcards:_compiled",
     "bleepstore.metadata.search:key_matcher",
     "bleepstore_backend_files.exclusion:__init__",
+    "bleepstore_backend_files.exclusion:compiled",
     "bleepstore_select.formats.csv_quotes:__init__",
     # Literal text, and at most one repetition that cannot pass the start of another match.
     "bleepstore_console.field_values:(_CHARACTER, _SEQUENCE)",
@@ -120,6 +121,7 @@ def read_sql(text):
         pytest.param(key_matcher("aaab"), "a", id="search for a text"),
         pytest.param(Exclusion([STARS]).may_match, "a", id="excluded name"),
         pytest.param(Exclusion([STARS]).is_ordinary, "a", id="ordinary name"),
+        pytest.param(compiled(STARS).match, "a", id="one excluded name"),
         pytest.param(read_sql, "/* ", id="SQL comments without an end"),
         pytest.param(_unicode, "=?a?q?x", id="encoded words without an end"),
     ],
