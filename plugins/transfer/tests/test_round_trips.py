@@ -9,12 +9,13 @@ from dataclasses import dataclass, field, replace
 import pytest
 from bleepstore.metadata import Attributes, Checksum
 from bleepstore.objects.checksums import ALGORITHMS, checksummer
+from bleepstore.sqlite.files.file_tree import Spelling, _folded
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.findings import is_key
 from bleepstore_transfer.import_sources import Item, Opened, Source
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.run_report import Report
-from bleepstore_transfer.tree_names import INDEX, Spelling, _folded
+from bleepstore_transfer.tree_names import INDEX
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 

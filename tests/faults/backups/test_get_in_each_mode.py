@@ -102,10 +102,11 @@ def test_backup_of_a_served_folder_is_searched_and_has_no_data(server, tmp_path)
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_signal_leaves_no_temporary_file(store, tmp_path, number):
+@pytest.mark.parametrize("to", ["s3://photos/again", "{temporary}/again"])
+def test_signal_leaves_no_temporary_file(store, tmp_path, number, to):
     store.back_up()
     (temporary := tmp_path / "tmp").mkdir()
-    words = ("backups", "get", "s3://photos/large", store.data, "--to=s3://photos/again")
+    words = ("backups", "get", "s3://photos/large", store.data, "--to", to.format(temporary=temporary))
     prelude = SIGNAL_IN_A_BLOB.format(number=int(number))
     env = environment() | {"TMPDIR": str(temporary)}
     done = run_command(*words, "--config", store.configure(), env=env, prelude=prelude)

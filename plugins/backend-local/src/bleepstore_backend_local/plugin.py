@@ -267,10 +267,13 @@ BACKUPS = CommandSpec(
         ),
         CommandSpec(
             name="get",
-            help="bring a key or a folder back into the store",
+            help="bring a key or a folder back into the store, or save it as local files",
             module="bleepstore_backend_local.backup.target.retrieval.get_command",
             store=True,
-            examples=("bleepstore backups get s3://photos/2026/ ./data --to s3://photos/recovered/",),
+            examples=(
+                "bleepstore backups get s3://photos/2026/ ./data --to s3://photos/recovered/",
+                "bleepstore backups get s3://photos/2026/cat.jpg ./data --to ./old.jpg  # a local file",
+            ),
         ),
         CommandSpec(
             name="check",

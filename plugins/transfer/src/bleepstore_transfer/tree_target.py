@@ -1,25 +1,27 @@
 """Exports to a local directory: a file ``DIRECTORY/BUCKET/KEY`` for each object, and an index.
 
-No file is written outside the directory: keys that are not valid paths get escaped names, and symbolic links
-are not followed. A file becomes visible when it is complete, with the modification time of the object. Then
-its line is added to the index.
+A file becomes visible when it is complete. Then its line is added to the index.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
 import os
-import stat
-from collections.abc import AsyncGenerator, Callable, Iterator
+from collections.abc import AsyncGenerator, Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import BinaryIO
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectRecord
-from bleepstore.storage.file_names import escape_reason, escaped
+from bleepstore.sqlite.files.file_tree import (
+    DISK_ERRORS,
+    FileTree,
+    has_size_and_time,
+    partial_file,
+    write_pieces,
+    write_whole,
+)
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_transfer.batched_calls import BatchedCalls
@@ -27,7 +29,7 @@ from bleepstore_transfer.export_targets import State, Target
 from bleepstore_transfer.import_sources import PIECE, SMALL
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.tree_index import IndexWriter, line_of
-from bleepstore_transfer.tree_names import INDEX, PARTIAL, Spelling
+from bleepstore_transfer.tree_names import INDEX, PARTIAL
 
 MAX_PATHS = 1000
 """Maximum of remembered paths."""
@@ -43,9 +45,7 @@ class TreeTarget(Target):
         self._closing = ExitStack()
         self._index: IndexWriter | None = None
         self._report: Report | None = None
-        self._folders: set[Path] = set()
-        """Paths in the current bucket that exist and are folders."""
-        self._spelling = Spelling(root)
+        self._tree = FileTree(root)
         self._paths: dict[str, tuple[str, str]] = {}
         """Results of :meth:`_path` for keys that :meth:`put` may be called with next."""
         self._lstat = BatchedCalls(os.lstat)
@@ -65,7 +65,7 @@ class TreeTarget(Target):
             )
             for left in self._root.glob(f"{PARTIAL}*"):  # from an interrupted export
                 left.unlink()
-            self._spelling.probe(f"{PARTIAL}{self._new_id()}")
+            self._tree.spelling.probe(f"{PARTIAL}{self._new_id()}")
         except OSError as error:
             raise CommandFailed(f"{error.filename or self._root}: {error.strerror or error}") from error
 
@@ -74,29 +74,17 @@ class TreeTarget(Target):
 
     async def bucket(self, bucket: BucketRecord) -> None:
         """Create the folder, also for an empty bucket. If this fails, its objects are reported later."""
-        self._folders.clear()
         self._paths.clear()
-        self._spelling.forget()
+        self._tree.forget()
         if self._index is not None:
             with contextlib.suppress(OSError):
-                self._make_folders(self._root / bucket.name)
+                self._tree.make_folders(self._root / bucket.name)
 
     # --- names ------------------------------------------------------------------------------------------
 
     async def _path(self, bucket: BucketRecord, key: str) -> tuple[str, str]:
         """The path of an object relative to the directory, and the reason if it is escaped."""
-        reason = escape_reason(key)
-        if reason is None and await self._has_keys_below(bucket, key):
-            reason = "other keys begin with this key and a slash"
-        if reason is None and not self._spelling.fits(f"{bucket.name}/{key}"):
-            reason = "the file system does not distinguish it from another name"
-        name = key if reason is None else escaped(key, caseless=self._spelling.folds)
-        return f"{bucket.name}/{name}", reason or ""
-
-    async def _has_keys_below(self, bucket: BucketRecord, key: str) -> bool:
-        """Whether other objects need a folder with the name of this file."""
-        page = await self._metadata.list_objects(bucket.id, prefix=f"{key}/", delimiter="", after="", limit=1)
-        return bool(page.entries)
+        return await self._tree.path_of(self._metadata, bucket, key, folder=f"{bucket.name}/")
 
     # --- objects ----------------------------------------------------------------------------------------
 
@@ -111,8 +99,7 @@ class TreeTarget(Target):
             return State.ABSENT
         except OSError as error:
             raise ObjectFault(error.strerror or str(error)) from error
-        modified = found.st_mtime_ns // 1_000_000
-        if not stat.S_ISREG(found.st_mode) or (found.st_size, modified) != (row.size, row.modified):
+        if not has_size_and_time(found, row):
             return State.OTHER
         self._paths.pop(row.key, None)
         self._tell_index(bucket, path, row)
@@ -129,7 +116,7 @@ class TreeTarget(Target):
             else:
                 await self._put_pieces(place, row, pieces)
         except OSError as error:
-            if error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EROFS):
+            if error.errno in DISK_ERRORS:
                 raise CommandFailed(f"{self._root}: {error.strerror}") from error
             raise ObjectFault(f"{path}: {error.strerror or error}") from error
         self._tell_index(bucket, path, row)
@@ -139,52 +126,19 @@ class TreeTarget(Target):
     def _put_whole(self, file: tuple[Path, ObjectRecord, bytes]) -> None:
         """Write a small file, in a thread. Raises OSError."""
         place, row, data = file
-        if place.parent not in self._folders:
-            self._make_folders(place.parent)
+        self._tree.make_folders(place.parent)
         with self._partial() as partial:
-            with partial.open("xb", buffering=0) as opened:
-                _write_all(opened, data)
-            _set_time(partial, row)
+            write_whole(partial, row, data)
             partial.replace(place)
 
     async def _put_pieces(self, place: Path, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
-        await asyncio.to_thread(self._make_folders, place.parent)
+        await asyncio.to_thread(self._tree.make_folders, place.parent)
         with self._partial() as partial:
-            await self._write(partial, row, pieces)
+            await write_pieces(partial, row, pieces)
             await asyncio.to_thread(partial.replace, place)
 
-    @contextlib.contextmanager
-    def _partial(self) -> Iterator[Path]:
-        """The path of a temporary file, which is deleted if the block fails."""
-        partial = self._root / f"{PARTIAL}{self._new_id()}"
-        try:
-            yield partial
-        except BaseException:
-            with contextlib.suppress(OSError):
-                partial.unlink(missing_ok=True)
-            raise
-
-    def _make_folders(self, folder: Path) -> None:
-        """Create missing folders. Raises OSError if a file or a symbolic link has the same path."""
-        missing = []
-        while folder != self._root and folder not in self._folders:
-            missing.append(folder)
-            folder = folder.parent
-        for one in reversed(missing):
-            with contextlib.suppress(FileExistsError):
-                one.mkdir()
-            if not stat.S_ISDIR(one.lstat().st_mode):
-                raise NotADirectoryError(None, f"{one.relative_to(self._root)} exists and is not a directory")
-            self._folders.add(one)
-
-    async def _write(self, path: Path, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
-        file: BinaryIO = await asyncio.to_thread(path.open, "xb", buffering=0)
-        try:
-            async for piece in pieces:
-                await asyncio.to_thread(_write_all, file, piece)
-        finally:
-            await asyncio.to_thread(file.close)
-        _set_time(path, row)
+    def _partial(self) -> contextlib.AbstractContextManager[Path]:
+        return partial_file(self._root / f"{PARTIAL}{self._new_id()}")
 
     def _tell_index(self, bucket: BucketRecord, path: str, row: ObjectRecord) -> None:
         line = line_of(bucket.name, path, row)
@@ -199,13 +153,3 @@ class TreeTarget(Target):
                     yield piece
         except OSError as error:
             raise ObjectFault(f"{path}: {error.strerror or error}") from error
-
-
-def _set_time(path: Path, row: ObjectRecord) -> None:
-    os.utime(path, ns=(row.modified * 1_000_000, row.modified * 1_000_000))
-
-
-def _write_all(file: BinaryIO, piece: bytes) -> None:
-    left = memoryview(piece)
-    while left:
-        left = left[file.write(left) :]

@@ -99,7 +99,7 @@ _shtab_bleepstore_backups_commands() {
   local _commands=(
     check:'Read one backup completely, to prove that it can be restored.'
     find:'Show the states of keys in all backups.'
-    get:'Bring a key or a folder back into the store.'
+    get:'Bring a key or a folder back into the store, or save it as local files.'
     list:'Show number, time and size of each backup (the default).'
     remove:'Delete backups, also unreadable ones.'
   )
@@ -494,8 +494,8 @@ _shtab_bleepstore_backups_get_options=(
   "--json[print JSON]"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  "--to[another key or folder\; a key is put into a bucket, or into a folder that ends with a slash]:s3://BUCKET/KEY:"
-  "--overwrite[replace objects that differ, by default from the newest backup that has the key or folder]"
+  "--to[another key or folder as s3\:\/\/BUCKET\/KEY, or a local path that begins with \/, .\/ or ..\/\; a key is put into a bucket, a directory, or a folder that ends with a slash]:DEST:_files -/"
+  "--overwrite[replace objects or files that differ, by default from the newest backup that has the key or folder]"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
   ":a key, a folder or a whole bucket:"
   ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"

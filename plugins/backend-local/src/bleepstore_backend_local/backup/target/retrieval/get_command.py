@@ -1,44 +1,85 @@
-"""``bleepstore backups get``: brings a key or a folder back into the store, also while its server runs."""
+"""``bleepstore backups get``: brings a key or a folder back into the store, or writes it to local files."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
 from argparse import ArgumentParser, Namespace
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
 
 from bleepstore.exchange import Services
+from bleepstore.interprocess import system
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.terminal import CommandFailed, counted, format_bytes
-from bleepstore.user_input.bucket_addresses import Address, address
+from bleepstore.user_input.bucket_addresses import Address
 
+from bleepstore_backend_local.backup.target.retrieval.file_retrieval import FileRetrieval
+from bleepstore_backend_local.backup.target.retrieval.local_paths import destination
 from bleepstore_backend_local.backup.target.retrieval.object_arguments import (
     add_object_arguments,
     find_command,
     object_address,
 )
 from bleepstore_backend_local.backup.target.retrieval.older_points import note_older_points
-from bleepstore_backend_local.backup.target.retrieval.point_choice import PointChoice, folder_of
+from bleepstore_backend_local.backup.target.retrieval.point_choice import Choice, PointChoice, folder_of
 from bleepstore_backend_local.backup.target.retrieval.point_search import PointSearch, opened_search
 from bleepstore_backend_local.backup.target.retrieval.present_store import present_store
 from bleepstore_backend_local.backup.target.retrieval.retrieval_report import RetrievalReport
 from bleepstore_backend_local.backup.target.retrieval.retrieval_run import RetrievalRun
+from bleepstore_backend_local.backup.target.retrieval.store_retrieval import StoreRetrieval
 from bleepstore_backend_local.backup.target.termination import cancelled_by_sigterm, ended_by_sigterm
+from bleepstore_backend_local.backup.target.upkeep.target_arguments import directory_of
 
 _NOTHING = {"number": None, "overwrite_number": None, "restored": 0, "bytes": 0, "unchanged": 0, "failed": 0}
 
 
 def configure(parser: ArgumentParser) -> None:
     add_object_arguments(parser, "s3://BUCKET/KEY", "a key, a folder or a whole bucket")
-    text = "another key or folder; a key is put into a bucket, or into a folder that ends with a slash"
-    parser.add_argument("--to", type=address, metavar="s3://BUCKET/KEY", help=text)
-    text = "replace objects that differ, by default from the newest backup that has the key or folder"
+    text = (
+        "another key or folder as s3://BUCKET/KEY, or a local path that begins with /, ./ or ../; a key is "
+        "put into a bucket, a directory, or a folder that ends with a slash"
+    )
+    parser.add_argument("--to", type=destination, metavar="DEST", help=text)
+    text = (
+        "replace objects or files that differ, by default from the newest backup that has the key or folder"
+    )
     parser.add_argument("--overwrite", action="store_true", help=text)
 
 
 def run(options: Namespace) -> int:
     """Copy, print, and return the exit code. Raises CommandFailed."""
-    wanted, to = object_address(options.objects), options.to and object_address(str(options.to))
+    wanted = object_address(options.objects)
+    if options.to is None:
+        work = _get(options, wanted, None)
+    elif isinstance(options.to.place, Path):
+        work = _get_files(options, wanted, options.to.place.absolute())
+    else:
+        work = _get(options, wanted, object_address(str(options.to.place)))
     with ended_by_sigterm():
-        return asyncio.run(cancelled_by_sigterm(_get(options, wanted, to)))
+        return asyncio.run(cancelled_by_sigterm(work))
+
+
+async def _get_files(options: Namespace, wanted: Address, to: Path) -> int:
+    remedy = "name a bucket, and download the objects with `aws s3 sync`"
+    if reason := system.not_on_windows("--to with a local path", remedy):
+        raise CommandFailed(reason)
+    report = RetrievalReport(options)
+    async with contextlib.AsyncExitStack() as stack:
+        try:
+            store = await stack.enter_async_context(options.open_store(shared=True))
+        except CommandFailed as error:
+            # The store only helps to choose the point, and files are needed most after it was lost.
+            store = None
+            directory = directory_of(options)
+            if directory is not None and await asyncio.to_thread(os.path.lexists, directory):
+                report.note(f"The backup is chosen without the store, which cannot be opened: {error}")
+        else:
+            wanted = _as_stored(store, wanted)
+        async with opened_search(options, report) as search:
+            return await _retrieve(options, search, store, wanted, partial(FileRetrieval, to=to))
 
 
 async def _get(options: Namespace, wanted: Address, to: Address | None) -> int:
@@ -52,7 +93,9 @@ async def _get(options: Namespace, wanted: Address, to: Address | None) -> int:
             if wanted == folder_of(wanted) or not present.note_quicker_ways(wanted, report, is_exact=True):
                 present.note_quicker_ways(folder_of(wanted), report)
         async with opened_search(options, report) as search:
-            return await _retrieve(options, search, store, wanted, to)
+            return await _retrieve(
+                options, search, store, wanted, partial(StoreRetrieval, store=store, to=to)
+            )
 
 
 async def _is_own(store: Services, url: str) -> bool:
@@ -75,7 +118,11 @@ def _as_stored(store: Services, named: Address) -> Address:
 
 
 async def _retrieve(
-    options: Namespace, search: PointSearch, store: Services, wanted: Address, to: Address | None
+    options: Namespace,
+    search: PointSearch,
+    store: Services | None,
+    wanted: Address,
+    make_run: Callable[[Namespace, PointSearch, Choice], RetrievalRun],
 ) -> int:
     report = search.report
     choosing = PointChoice(search, store, wanted, overwrite=options.overwrite)
@@ -97,7 +144,7 @@ async def _retrieve(
         report.add_finding("no-data", wanted.bucket, choice.source.key, text)
         message = f"{wanted}: nothing was brought back. Use the backups of the cloud or the folder itself."
         return report.finish(message, has_found=False, **_NOTHING | {"number": number})
-    retrieval = RetrievalRun(options, search, store, choice, to)
+    retrieval = make_run(options, search, choice)
     await retrieval.run()
     older = [point for point in search.points if point.number < number]
     if older and options.overwrite:
@@ -109,7 +156,7 @@ async def _retrieve(
         f"{counted(retrieval.restored, 'object')} ({format_bytes(retrieval.restored_bytes)}) brought back"
     ]
     for count, result in (
-        (retrieval.unchanged, "already in the store"),
+        (retrieval.unchanged, retrieval.unchanged_text),
         (retrieval.failed, "not brought back"),
     ):
         results += [f"{count:,} {result}"] if count else []

@@ -44,7 +44,9 @@ class PointChoice:
     exists. That point can have outdated states of the other keys, so it must not replace them.
     """
 
-    def __init__(self, search: PointSearch, store: Services, wanted: Address, *, overwrite: bool) -> None:
+    def __init__(
+        self, search: PointSearch, store: Services | None, wanted: Address, *, overwrite: bool
+    ) -> None:
         self._search, self._store = search, store
         self._wanted, self._folder = wanted, folder_of(wanted)
         self._overwrite = overwrite
@@ -69,11 +71,11 @@ class PointChoice:
                 self.has_similar_keys = self.has_similar_keys or bool(self._owner(self._wanted))
                 continue
             choice = Choice(point, self._folder, is_folder=True, owner=owner, overwrite_number=number)
-            if self._overwrite or len(search.points) == 1:
+            if self._overwrite or self._store is None or len(search.points) == 1:
                 return self._checked(choice)
             if newest is None:
                 newest = choice
-                await self._list_present_keys()
+                await self._list_present_keys(self._store)
             if owner == newest.owner and self._has_lost_key(owner):
                 return self._checked(choice)
         if newest is None:
@@ -89,12 +91,12 @@ class PointChoice:
         rows = self._search.query(f"{_OWNER} LIMIT 1", key_range(keys, is_exact=is_exact))
         return str(rows[0][0]) if rows else ""
 
-    async def _list_present_keys(self) -> None:
+    async def _list_present_keys(self, store: Services) -> None:
         results = self._search.results
         results.executescript("CREATE TABLE present (key BLOB PRIMARY KEY) WITHOUT ROWID; BEGIN")
-        self._present = await self._store.metadata.bucket(self._folder.bucket)
+        self._present = await store.metadata.bucket(self._folder.bucket)
         if self._present is not None:
-            async for entry in all_rows(self._store, self._present, prefix=self._folder.key):
+            async for entry in all_rows(store, self._present, prefix=self._folder.key):
                 results.execute("INSERT INTO present VALUES (?)", (entry.key.encode(),))
         results.execute("COMMIT")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 
 from bleepstore.auth.policies.controls import OWNERSHIP, PUBLIC_ACCESS
 from bleepstore.auth.policies.named_buckets import documents_of_owner
@@ -13,7 +14,9 @@ from bleepstore.metadata.commands import CreateBucket
 from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import SCHEME
 
+from bleepstore_backend_local.backup.target.retrieval.local_paths import Destination
 from bleepstore_backend_local.backup.target.retrieval.retrieval_report import RetrievalReport
 
 PROTECTIONS = (ENCRYPTION, OWNERSHIP, PUBLIC_ACCESS)
@@ -21,7 +24,12 @@ PROTECTIONS = (ENCRYPTION, OWNERSHIP, PUBLIC_ACCESS)
 
 
 async def receiving_bucket(
-    store: Services, name: str, backup: Services, saved: BucketRecord, report: RetrievalReport
+    store: Services,
+    name: str,
+    backup: Services,
+    saved: BucketRecord,
+    report: RetrievalReport,
+    to: Destination | None,
 ) -> BucketRecord:
     """Commits name the bucket by id, so they cannot reach a later one of that name. Raises CommandFailed."""
     if (bucket := await store.metadata.bucket(name)) is None:
@@ -30,6 +38,11 @@ async def receiving_bucket(
             f"Created the bucket {name} for its owner. It is private, and has the encryption of the backup's "
             "bucket, but not its policy, versioning, object lock, quota or rules."
         )
+        if to is not None and not to.text.startswith(SCHEME):
+            path = shlex.quote(f"./{to.text}")
+            report.note(
+                f"--to {shlex.quote(to.text)} names a bucket. For a local file or folder, write --to {path}"
+            )
     if bucket.owner != saved.owner:
         raise CommandFailed(
             f"the bucket {name} has another owner than {saved.name} had in the backup, so nothing was "
@@ -42,7 +55,7 @@ async def _create(store: Services, name: str, backup: Services, saved: BucketRec
     """Raises CommandFailed."""
     missing = f"the bucket {name} does not exist"
     if name != saved.name and not is_bucket_name(name):
-        raise CommandFailed(f"--to: {name} is not a valid bucket name")
+        raise CommandFailed(f"--to: {name} is not a valid bucket name. A local path begins with /, ./ or ../")
     if (owner := store.accounts.by_id(saved.owner)) is None:
         raise CommandFailed(
             f"{missing}, and no configured account is the owner that {saved.name} had in the backup: give "

@@ -1,20 +1,20 @@
-"""Copies the chosen key or folder from its point into the store, and counts the results."""
+"""Copies the chosen key or folder from its point, and counts the results."""
 
 from __future__ import annotations
 
 import contextlib
+from abc import ABC, abstractmethod
 from argparse import Namespace
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 
-from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord, Reason, Refused
+from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.metadata.encryption import SSE_C
-from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
-from bleepstore.storage import BlobMissing, Damaged, Unsupported
+from bleepstore.storage import Damaged
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 from bleepstore.upkeep.rescanning.parallel_work import for_each
@@ -24,20 +24,13 @@ from bleepstore.user_input.bucket_addresses import Address
 from bleepstore_backend_local.backup.target.choosing import describe_point
 from bleepstore_backend_local.backup.target.downloading import PointBlobs
 from bleepstore_backend_local.backup.target.points import Point
-from bleepstore_backend_local.backup.target.retrieval.object_copy import (
-    ObjectCopy,
-    Unreadable,
-    is_intact,
-    is_same,
-)
-from bleepstore_backend_local.backup.target.retrieval.point_choice import Choice, folder_of
+from bleepstore_backend_local.backup.target.retrieval.point_choice import Choice
 from bleepstore_backend_local.backup.target.retrieval.point_search import (
     OBJECTS,
     WANTED,
     PointSearch,
     key_range,
 )
-from bleepstore_backend_local.backup.target.retrieval.receiving_bucket import receiving_bucket
 from bleepstore_backend_local.backup.target.saved_store import check_rows, settings_of_point
 
 AT_ONCE = 8
@@ -60,30 +53,45 @@ def _data_of(point: Point, blob: str | None, segments: int | None) -> tuple[obje
     return blob, segments, point.damaged, point.has_more_damage
 
 
-def _text_of(error: Exception) -> str:
-    if isinstance(error, Refused):
-        return error.detail or error.reason.value
-    return error.message if isinstance(error, S3Error) else str(error)
+def needs_customer_key(row: ObjectRecord) -> bool:
+    encryption = row.attributes.encryption
+    return encryption is not None and encryption.algorithm == SSE_C
 
 
-class RetrievalRun:
-    """The methods raise CommandFailed, and the errors of the store and of a search."""
+class RetrievalRun(ABC):
+    """A subclass writes to the store or to local files.
 
-    _bucket: BucketRecord
-    _copy: ObjectCopy
+    The methods raise CommandFailed, and the errors of the store and of a search.
+    """
 
-    def __init__(
-        self, options: Namespace, search: PointSearch, store: Services, choice: Choice, to: Address | None
-    ) -> None:
-        self._options, self._search, self._store, self._choice = options, search, store, choice
-        self._report, self._damaged = search.report, dict[str, DamagedObject]()
+    unchanged_text: str
+    """The words after the count of ``unchanged`` in the summary."""
+    place: Address | Path
+    """The new key, file or folder."""
+
+    def __init__(self, options: Namespace, search: PointSearch, choice: Choice) -> None:
+        self._options = options
+        self._search = search
+        self._choice = choice
+        self._report = search.report
+        self._damaged: dict[str, DamagedObject] = {}
         self.restored = self.restored_bytes = self.unchanged = self.failed = 0
-        self.place = to or choice.source
-        """The new key, or the new folder with its slash."""
-        if choice.is_folder:
-            self.place = folder_of(self.place)
-        elif self.place == folder_of(self.place):
-            self.place = self.place._replace(key=self.place.key + choice.source.key.rpartition("/")[2])
+
+    @abstractmethod
+    async def _prepare(self, backup: Services, saved: BucketRecord) -> None:
+        """Check or create the destination for the objects of the bucket ``saved``."""
+
+    @abstractmethod
+    async def _take(self, backup: Services, row: ObjectRecord) -> None:
+        """Compare an object with the destination, and call :meth:`_bring_back` if it is needed there."""
+
+    @abstractmethod
+    async def _write(self, backup: Services, row: ObjectRecord) -> str:
+        """Returns the fault if the backup has no intact copy. All other results are counted."""
+
+    @abstractmethod
+    def _reported_address(self, row: ObjectRecord) -> Address:
+        """The bucket and the key of a finding."""
 
     async def run(self) -> None:
         point = self._choice.point
@@ -97,10 +105,7 @@ class RetrievalRun:
         async with self._opened(point) as backup:
             saved = await backup.metadata.bucket(source.bucket)
             assert saved is not None
-            self._bucket = await receiving_bucket(self._store, self.place.bucket, backup, saved, self._report)
-            self._copy = ObjectCopy(
-                self._store, self._bucket, self._report, overwrite=self._options.overwrite
-            )
+            await self._prepare(backup, saved)
             if is_folder:
                 entries = all_rows(backup, saved, prefix=source.key)
                 await for_each(entries, partial(self._take_entry, backup), at_once=AT_ONCE)
@@ -128,62 +133,16 @@ class RetrievalRun:
         assert row is not None
         return row
 
-    def _new_key(self, row: ObjectRecord) -> str:
-        return self.place.key + row.key.removeprefix(self._choice.source.key)
-
     async def _take_entry(self, backup: Services, entry: ObjectEntry) -> None:
-        row = await self._saved_row(backup, entry.key)
-        if self._new_key(row):  # the marker of a folder has no place at the top of a bucket
-            await self._take(backup, row)
+        await self._take(backup, await self._saved_row(backup, entry.key))
 
-    async def _take(self, backup: Services, row: ObjectRecord) -> None:
-        overwrite, encryption = self._options.overwrite, row.attributes.encryption
-        _, present = await self._store.metadata.object(self._bucket.name, self._new_key(row))
-        is_there = present is not None and is_same(present, row)
-        if is_there and not overwrite:
-            self.unchanged += 1
-        elif encryption is not None and encryption.algorithm == SSE_C:
-            text = "only a client with its key can read it (SSE-C): download it from a `restore --trial`"
-            self._fail("sse-c", row, text)
-        elif present is not None and not overwrite:
-            self._fail_as_existing(row)
-        else:
-            if is_there and present is not None and await is_intact(self._store, present, self._report):
-                self.unchanged += 1
-            elif fault := await self._write(backup, row):
-                tried = _data_of(self._choice.point, row.blob, row.segments)
-                self._damaged[row.key] = DamagedObject(row, fault, tried)
-                if len(self._damaged) > MAX_RETRIED:
-                    self._fail_as_damaged(row.key)
-            return
-        self._report.done += row.size
-
-    async def _write(self, backup: Services, row: ObjectRecord) -> str:
-        """Returns the fault if the backup has no intact copy. All other results are counted."""
-        key, dialect, version = self._new_key(row), self._store.dialect, None
-        try:
-            check_key(key)
-            if stored_key(dialect, key) != key:
-                raise Unsupported("no request can name this key in the dialect of the store")
-            if dialect is not None and key != row.key:
-                dialect.check_new_key(key)
-            version = await self._copy.copy(backup, row, key)
-            self.restored, self.restored_bytes = self.restored + 1, self.restored_bytes + row.size
-            await self._copy.annotate(backup, row, key, *version)
-        except Unreadable as fault:
-            return str(fault)
-        except (Refused, S3Error, Unsupported, BlobMissing, Damaged) as error:
-            reason = error.reason if isinstance(error, Refused) else None
-            if reason is Reason.NO_SUCH_BUCKET:
-                raise CommandFailed(f"the bucket {self._bucket.name} was deleted during the copy") from error
-            text = _text_of(error)
-            if version is not None:
-                self._report.add_finding("refused", self._bucket.name, key, f"it lacks annotations: {text}")
-            elif reason is Reason.IF_NONE_MATCH:
-                self._fail_as_existing(row)
-            else:
-                self._fail("refused", row, text)
-        return ""
+    async def _bring_back(self, backup: Services, row: ObjectRecord) -> None:
+        """Write an object. If it is damaged, earlier points are searched at the end."""
+        if fault := await self._write(backup, row):
+            tried = _data_of(self._choice.point, row.blob, row.segments)
+            self._damaged[row.key] = DamagedObject(row, fault, tried)
+            if len(self._damaged) > MAX_RETRIED:
+                self._fail_as_damaged(row.key)
 
     async def _try_earlier_points(self) -> None:
         """Take a damaged object from the newest point that has the same state intact."""
@@ -227,7 +186,11 @@ class RetrievalRun:
         fault = f"backup {self._choice.point.number} has no readable copy: {damaged.fault.rstrip('.')}"
         self._fail("damaged", damaged.row, fault + remedy)
 
-    def _fail_as_existing(self, row: ObjectRecord) -> None:
+    def _fail_as_sse_c(self, row: ObjectRecord) -> None:
+        text = "only a client with its key can read it (SSE-C): download it from a `restore --trial`"
+        self._fail("sse-c", row, text)
+
+    def _fail_as_existing(self, row: ObjectRecord, conflict: str) -> None:
         chosen = self._choice.point.number
         newest = self._choice.overwrite_number
         if chosen == newest:
@@ -238,8 +201,8 @@ class RetrievalRun:
                 f"Backup {chosen} may be outdated. If the present content is wrong, give --overwrite, which "
                 f"uses backup {newest}; to keep both, --to"
             )
-        self._fail("exists", row, f"the store has another object with this key. {advice}")
+        self._fail("exists", row, f"{conflict}. {advice}")
 
     def _fail(self, kind: str, row: ObjectRecord, text: str) -> None:
         self.failed += 1
-        self._report.add_finding(kind, self._bucket.name, self._new_key(row), text)
+        self._report.add_finding(kind, *self._reported_address(row), text)
