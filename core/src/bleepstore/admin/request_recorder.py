@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 from bleepstore.access import ANONYMOUS
 from bleepstore.admin.processes import FAILURES, WATCHED, Processes
 from bleepstore.exchange import EndedReply
+from bleepstore.http import unknown_domain
 from bleepstore.http.address import MAX_HOST_LENGTH
 from bleepstore.monitoring.access_log import AccessLog
 from bleepstore.monitoring.reply_batches import ReplyBatches, is_of_console
-from bleepstore.s3 import unknown_domain
 
 if TYPE_CHECKING:
     from bleepstore.admin.request_tracer import Tracer

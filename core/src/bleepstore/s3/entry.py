@@ -19,6 +19,7 @@ from bleepstore.auth.refusal_reasons import evidence_of, keep_evidence, refusal_
 from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AsgiApplication, Exchange, Handler, Reply, ReplyObserver, Services
+from bleepstore.http import unknown_domain
 from bleepstore.http.budget import BodyBudget
 from bleepstore.http.cycle import ClientGone, ReplyBroken, RequestCycle, Work
 from bleepstore.http.entrance import new_exchange, read_head
@@ -33,7 +34,6 @@ from bleepstore.http.request_head import Headers
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.objects.body import BodyStream
 from bleepstore.pacer import REQUEST_COST, Pacer
-from bleepstore.s3 import unknown_domain
 from bleepstore.s3.console_redirect import is_opened_by_browser, redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault, s3_error
 from bleepstore.s3.reply_observers import call_observers, fast_call

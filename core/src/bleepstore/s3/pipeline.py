@@ -29,6 +29,7 @@ from bleepstore.http.address import Addressing
 from bleepstore.http.cut_off import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
+from bleepstore.http.unknown_domain import refuse_listing_without_bucket
 from bleepstore.s3.authorization import (
     REQUESTER_PAYS,
     authorize,
@@ -52,7 +53,6 @@ from bleepstore.s3.foreign_requests import (
 from bleepstore.s3.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
-from bleepstore.s3.unknown_domain import refuse_listing_without_bucket
 
 CONSISTENCY = "x-bleepstore-consistency"
 """If this header is ``strong``, a read of a cluster finds all writes that were acknowledged before it."""

@@ -13,7 +13,7 @@ from bleepstore.admin.tracing.wrong_signatures import HostsOfKey, signature_caus
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.errors import CODES
 from bleepstore.exchange import Exchange
-from bleepstore.s3 import unknown_domain
+from bleepstore.http import unknown_domain
 
 _BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {
     "AccessForbidden": refused_preflight,
