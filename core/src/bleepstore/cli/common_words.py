@@ -112,7 +112,7 @@ _ACTIONS = {
         "remove rm delete": f"this command is for encryption keys; {_REMOVE_KEY}",
     },
     "plugin": {
-        "install uninstall remove rm": "a plugin is a Python package: install or remove it with pip",
+        "install uninstall remove rm": "a plugin is a Python package: manage it with pip, pipx or uv",
         "enable disable": "the setting plugins.disabled names the plugins that are not loaded",
     },
     "snapshot": {

@@ -11,6 +11,7 @@ from bleepstore.app.plugin_imports import renamed_imports
 from bleepstore.cli.options import add_config_option, discover_plugins
 from bleepstore.optional.install_command import install_command
 from bleepstore.optional.parts import PARTS
+from bleepstore.optional.tool_records import tool_record
 from bleepstore.terminal import DONE, print_json, print_result, table
 
 JSON_FIELDS = ("name", "distribution", "version", "module", "active", "registers", "problem")
@@ -42,6 +43,10 @@ def run(options: Namespace) -> int:
     missing = {part.package: part for part in PARTS.values() if part.name not in installed}
     for package, part in missing.items():
         print_result(part.left_out or f"{package} is not installed: {install_command(part)}")
+    if len(missing) > 1 and tool_record() is not None:
+        print_result(
+            "To add several extras, name all of them in one command: each replaces the previous one."
+        )
     for plugin, modules in renamed.items():
         for old, new in modules.items():
             print_result(f"{plugin.name} imports {old}, which was renamed to {new}; the old name still works")

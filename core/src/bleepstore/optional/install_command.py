@@ -1,4 +1,4 @@
-"""The command that installs a plugin, for error messages.
+"""The command that installs a plugin or a library, for error messages.
 
 The plugin must come from the same place as BleepStore itself, which installers record:
 https://packaging.python.org/en/latest/specifications/direct-url/
@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import json
 import os
+import re
+import shlex
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -16,10 +19,8 @@ from urllib.parse import unquote, urlsplit
 import importlib_metadata
 
 from bleepstore import __version__
-from bleepstore.optional.parts import Part
-
-INSTALLERS = {"uv-receipt.toml": "uv tool install", "pipx_metadata.json": "pipx install --force"}
-"""Commands by the file that the installer leaves in its environments."""
+from bleepstore.optional.parts import PARTS, Part
+from bleepstore.optional.tool_records import PIPX, ToolRecord, tool_record, with_extras
 
 
 def install_command(part: Part, quote: str = "") -> str:
@@ -28,16 +29,16 @@ def install_command(part: Part, quote: str = "") -> str:
     BleepStore is not on PyPI. If its origin is unknown or was removed, as in the image, the command is in
     backticks, and is followed by the folder in which it works.
     """
-    tool = next((command for file, command in INSTALLERS.items() if Path(sys.prefix, file).exists()), "")
+    tool = tool_record()
+    if tool is not None:
+        return _tool_command(tool, extra=part.extra, quote=quote)
     origin, core = _origin("bleepstore"), _origin("bleepstore-core")
     folder = f"plugins/{part.package.removeprefix('bleepstore-')}"
     pinned = f"{part.package}=={__version__}"  # another version would replace the core
-    if ("vcs_info" in origin or "dir_info" in origin) and _exists(origin):
-        command = f'{tool or "pip install"} "{part.requirement} @ {_address(origin, "requested_revision")}"'
-    elif tool or not _exists(core) or "dir_info" in origin:
-        # A tool installs one distribution, with extras.
-        command = f'{tool} ".[{part.extra}]"'.replace("[]", "") if tool else f"pip install ./{folder}"
-        return f"`{command}` in a clone of BleepStore {__version__}"
+    if _has_source(origin):
+        command = f'pip install "{part.requirement} @ {_address(origin, "requested_revision")}"'
+    elif not _exists(core) or "dir_info" in origin:
+        return f"`pip install ./{folder}` in a clone of BleepStore {__version__}"
     # The distributions were installed one by one, by the Makefile of a checkout, or from wheels.
     elif "vcs_info" in core:
         command = f'pip install "{part.package} @ {_address(core, "commit_id")}#subdirectory={folder}"'
@@ -48,6 +49,63 @@ def install_command(part: Part, quote: str = "") -> str:
     else:
         return f"`pip install --find-links . {pinned}` in the folder with the wheels of BleepStore"
     return f"{quote}{command}{quote}"
+
+
+def library_command(*packages: str) -> str:
+    """The command that adds packages of an index. ``pip`` would not reach the environment of a tool."""
+    tool = tool_record()
+    if tool is None:
+        return f"pip install {' '.join(packages)}"
+    if tool.command == PIPX:
+        return f"pipx inject bleepstore{tool.suffix} {' '.join(packages)}"
+    return _tool_command(tool, libraries=packages)
+
+
+def _tool_command(
+    tool: ToolRecord, *, extra: str = "", libraries: Sequence[str] = (), quote: str = ""
+) -> str:
+    """The command that installs BleepStore again with all that it has, and with the additions."""
+    extras = [extra, *tool.extras, *_installed_extras(tool)]
+    origin = _origin("bleepstore")
+    remark = ""
+    if _has_source(origin):
+        requirement = f"{with_extras('bleepstore', extras)} @ {_address(origin, 'requested_revision')}"
+    else:
+        requirement = with_extras(".", extras)
+        remark = f" in a clone of BleepStore {__version__}"
+    if not tool.is_readable:
+        remark += ", with the extras and options of your installation added"
+    arguments = [requirement, *tool.options]
+    for library in libraries:
+        arguments += ["--with", library]
+    command = " ".join([tool.command, *map(_printed_argument, arguments)])
+    if remark:
+        return f"`{command}`{remark}"
+    return f"{quote}{command}{quote}"
+
+
+def _installed_extras(tool: ToolRecord) -> list[str]:
+    """The extras whose plugins the environment has. The record lacks those that were added in another way."""
+    folders = [folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)]
+    return [
+        part.extra
+        for part in PARTS.values()
+        if part.package not in tool.added_packages
+        and any(importlib_metadata.distributions(name=part.package, path=folders))
+    ]
+
+
+def _printed_argument(argument: str) -> str:
+    """An argument for a shell. Its URLs have no credentials, because messages are logged."""
+    argument = re.sub(r"(https?://)[^/\s]*@", r"\1", argument)
+    if shlex.quote(argument) == argument or re.search('["$`!]', argument):
+        return shlex.quote(argument)
+    return f'"{argument}"'  # unlike single quotes, these also work on Windows
+
+
+def _has_source(origin: dict[str, Any]) -> bool:
+    """Whether the origin is a repository, or a folder that still exists."""
+    return ("vcs_info" in origin or "dir_info" in origin) and _exists(origin)
 
 
 def _exists(origin: dict[str, Any]) -> bool:

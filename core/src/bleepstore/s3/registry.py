@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from bleepstore.s3.router import OperationTable
+
 if TYPE_CHECKING:
     from bleepstore.exchange import Operation
     from bleepstore.plugin import ListingSpec
@@ -26,3 +28,7 @@ class Registry(NamedTuple):
     built_in_operations: Callable[[], Sequence[Operation]]
     listings: Callable[[], Sequence[ListingSpec]] = tuple
     third_parties: ThirdParties = ThirdParties()
+
+    def built_in_table(self) -> OperationTable:
+        """A table without the operations of third parties."""
+        return OperationTable(self.built_in_operations())

@@ -71,7 +71,9 @@ def run(options: Namespace) -> int:
     """Run the kit. Raises CommandFailed if its packages are missing."""
     absent = [name for name in NEEDED if find_spec(name) is None]
     if absent:
-        raise CommandFailed(f"conformance needs {' and '.join(absent)}: run pip install {' '.join(absent)}")
+        from bleepstore.optional.install_command import library_command
+
+        raise CommandFailed(f"conformance needs {' and '.join(absent)}: run {library_command(*absent)}")
     from bleepstore.testing.s3.run import Interrupted
     from bleepstore.testing.s3.run import run as run_kit
 

@@ -27,7 +27,11 @@ from bleepstore_metadata_raft.node_identity import Identity
 from bleepstore_metadata_raft.replica import stored_generation
 from bleepstore_metadata_raft.settings import ClusterSettings
 
-NO_DRIVER = "cluster.log: postgres needs a driver; run pip install asyncpg"
+
+def missing_driver_message() -> str:
+    from bleepstore.optional.install_command import library_command
+
+    return f"cluster.log: postgres needs a driver; run {library_command('asyncpg')}"
 
 
 def postgres_log(cluster: ClusterSettings, database: Path) -> Log:
@@ -35,7 +39,7 @@ def postgres_log(cluster: ClusterSettings, database: Path) -> Log:
     try:
         from bleepstore_metadata_raft.postgres_log import PostgresLog
     except ModuleNotFoundError:
-        raise MetadataFailed(NO_DRIVER) from None
+        raise MetadataFailed(missing_driver_message()) from None
     log = PostgresLog(cluster.dsn.reveal())
     log.generation = stored_generation(database)
     return log

@@ -78,6 +78,6 @@ def _check_postgres(cluster: ClusterSettings) -> None:
             "cluster.dsn: must be set to the database, as postgresql://user:password@host/database"
         )
     if find_spec("asyncpg") is None:
-        from bleepstore_metadata_raft.log_kinds import NO_DRIVER
+        from bleepstore_metadata_raft.log_kinds import missing_driver_message
 
-        raise ConfigError(NO_DRIVER)
+        raise ConfigError(missing_driver_message())

@@ -86,7 +86,9 @@ class Endpoint:
     def __init__(self, options: Namespace) -> None:
         """Raises CommandFailed."""
         if importlib.util.find_spec("boto3") is None:
-            raise CommandFailed("s3:// needs boto3, which is not installed: pip install boto3")
+            from bleepstore.optional.install_command import library_command
+
+            raise CommandFailed(f"s3:// needs boto3, which is not installed: {library_command('boto3')}")
         import boto3
         from botocore.config import Config
         from botocore.exceptions import BotoCoreError

@@ -22,7 +22,6 @@ from bleepstore.metadata.version_ids import VERSIONING as VERSIONING_DOCUMENT
 from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.registry import Registry
-from bleepstore.s3.router import OperationTable
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 
@@ -219,7 +218,7 @@ def _own_client(services: Services) -> Client:
         raise AssertionError("only buckets are requested")
 
     services, addressing = replace(services, authenticators=(_FirstAccount(),)), Addressing(())
-    pipeline = Pipeline(services, OperationTable(services.shared[Registry].built_in_operations()), addressing)
+    pipeline = Pipeline(services, services.shared[Registry].built_in_table(), addressing)
     entry = S3Entry(pipeline.answer, services, no_other_paths)
     auth, region = services.settings.auth, default_region(services.settings)
     return Client(AsgiTransport(entry, scheme="https"), auth.access_key, auth.secret_key, region)

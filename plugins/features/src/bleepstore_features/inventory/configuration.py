@@ -18,8 +18,9 @@ from bleepstore_features.inventory import INVENTORY
 
 NEEDS_PYARROW = (
     "Parquet needs the Python package pyarrow, which is not installed on this server: run pip install "
-    "pyarrow and restart it, or use the format CSV"
+    "pyarrow (with pipx or uv, add the extra inventory) and restart it, or use the format CSV"
 )
+"""Clients get this text, so it has no command with the paths of the installation."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

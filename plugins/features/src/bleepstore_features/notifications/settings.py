@@ -160,7 +160,9 @@ def _is_address(url: str, schemes: tuple[str, ...]) -> bool:
 def _require_library(module: str, *, package: str) -> None:
     """Raise ValueError, with the command that installs it, if a library is missing. Does not import it."""
     if find_spec(module) is None:
-        raise ValueError(f"{package} is not installed: pip install {package}")
+        from bleepstore.optional.install_command import library_command
+
+        raise ValueError(f"{package} is not installed: {library_command(package)}")
 
 
 def _build(module: str, name: str, settings: object) -> NotificationTarget:

@@ -63,7 +63,10 @@ class ReplicationTarget:
             if self.access_key or self.secret_key or self.session_token:
                 raise ValueError("credential_chain: remove access_key, secret_key and session_token")
             if find_spec("botocore") is None:
-                raise ValueError("credential_chain: botocore is not installed: pip install botocore")
+                from bleepstore.optional.install_command import library_command
+
+                command = library_command("botocore")
+                raise ValueError(f"credential_chain: botocore is not installed: {command}")
         elif not (self.access_key and self.secret_key):
             name = "secret_key" if self.access_key else "access_key"
             raise ValueError(f"{name}: must be set, unless credential_chain is true")
