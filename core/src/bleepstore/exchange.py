@@ -26,6 +26,7 @@ from bleepstore.access import ChunkSigner as ChunkSigner
 from bleepstore.access import Decision as Decision
 from bleepstore.access import Identity as Identity
 from bleepstore.access import Permission, Scope, Users
+from bleepstore.interprocess import task_names
 from bleepstore.metadata import BucketRecord, MetadataEngine, ObjectRecord, UploadRecord
 from bleepstore.objects.body import BodyStream as BodyStream
 from bleepstore.objects.body import IncomingBody, Sender
@@ -323,7 +324,7 @@ class Services(HashableValue):
 
     def report(self, task: str, text: str, progress: float | None = None) -> None:
         """Set the state of a background task, in one line, for ``bleepstore admin``."""
-        self.reports[task] = TaskReport(self.clock(), text, progress)
+        self.reports[task_names.reported_name(task)] = TaskReport(self.clock(), text, progress)
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

@@ -10,7 +10,7 @@ from bleepstore.app.built_in_names import ADDED, PACKAGES, added_in
 from bleepstore.app.name_claims import CLAIMS
 from bleepstore.plugin import API_VERSION
 
-from tests.release.releases.built_in_names import FOLDER, HOOKS, current_names, names_of_code
+from tests.release.releases.built_in_names import CLOSED_KINDS, FOLDER, HOOKS, current_names, names_of_code
 from tests.support.releases.archives import LAST_RELEASE, RELEASES, read
 from tests.support.releases.release_code import environment_of
 from tests.support.repository import ROOT
@@ -49,11 +49,15 @@ def mistakes(names: set[tuple[str, str]]) -> list[str]:
 
 def test_each_built_in_name_has_the_version_of_its_first_release():
     """A row without a handler takes no name."""
-    lines = mistakes({pair for pair in pairs(current_names()) if pair[0] != "unimplemented operation"})
+    unlisted = {"unimplemented operation", *CLOSED_KINDS}
+    lines = mistakes({pair for pair in pairs(current_names()) if pair[0] not in unlisted})
     assert not lines, "\n".join(["change app/built_in_names.py:", *lines])
 
 
-@pytest.mark.parametrize("kind", ["operation", "command", "configuration section", "plugin", "admin call"])
+@pytest.mark.parametrize(
+    "kind",
+    ["operation", "command", "configuration section", "plugin", "admin call", "action of admin", "route"],
+)
 def test_new_name_needs_a_version_that_no_release_has(kind, monkeypatch):
     assert len(mistakes({(kind, "new")})) == 1
     monkeypatch.setitem(ADDED, tuple(recorded(LAST_RELEASE)["version"]), {kind: "new"})

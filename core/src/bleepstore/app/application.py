@@ -19,10 +19,9 @@ from socket import socket
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.admin.call_registry import CallRegistry
-from bleepstore.app.background import BackgroundRunner
+from bleepstore.app.background import BackgroundRunner, with_distinct_names
 from bleepstore.app.configured_users import user_provisioning
 from bleepstore.app.discovery import Plugins, discover
-from bleepstore.app.earlier_plugins import choose_operations
 from bleepstore.app.hook_results import one_line
 from bleepstore.app.hooks import Hooks
 from bleepstore.app.hooks import StartFailed as StartFailed
@@ -140,8 +139,7 @@ class App:
         async with self._stopped_on_failure():
             self._shared[SharedMemory] = memory = SharedMemory()
             self._running.callback(memory.close)
-            rows, replacements = choose_operations(self._manager, self._hooks.operations(self._context()))
-            self._shared[OperationTable] = OperationTable(rows)
+            self._shared[OperationTable], replacements = self._hooks.operation_table(self._context())
             self.services = services = await self._open_engines()
             guard_clock(services)
             dialect = await self._open_dialect(record=True)
@@ -175,7 +173,8 @@ class App:
             problems = self._problems_task(context, checks)
             self._entry = entry = self._new_entry(context, dialect)
             self._running.callback(entry.close)
-            tasks = self._hooks.all("background_tasks", BackgroundTask, context=context)
+            of_plugins = self._hooks.by_plugin("background_tasks", BackgroundTask, context=context)
+            tasks: Sequence[BackgroundTask] = [task for _, task in of_plugins]
             tasks = (BackgroundTask(name="quotas", run=report_full_quotas), *tasks)
             if self.console:
                 tasks = (*tasks, *self._console_tasks())
@@ -186,6 +185,7 @@ class App:
             if dialect is not None:
                 tasks = (BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node"), *tasks)
             tasks = (*tasks, delivery(sinks), problems, *self._alert_tasks())
+            tasks = with_distinct_names(tasks, self._hooks.of_third_parties(of_plugins))
             self._shared[BackgroundRunner] = background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
@@ -249,8 +249,9 @@ class App:
     def _problems_task(self, context: Context, checks: Sequence[ProblemCheck]) -> BackgroundTask:
         """The task that runs these checks, and those of all plugins."""
         services = self.services
-        checks = [*self._hooks.problem_checks(context), *checks]
-        monitor = ProblemMonitor(services, checks)
+        of_plugins = self._hooks.by_plugin("problems", ProblemCheck, context=context)
+        checks = [*self._hooks.inactive_checks(), *(check for _, check in of_plugins), *checks]
+        monitor = ProblemMonitor(services, checks, self._hooks.of_third_parties(of_plugins))
         self._running.push_async_callback(monitor.close)
         services.shared[ProblemMonitor], services.problems.own_status = monitor, monitor.own_status
         return BackgroundTask(name="problems", run=monitor.run, per="node")

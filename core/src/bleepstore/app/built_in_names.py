@@ -9,22 +9,22 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from bleepstore.optional.own_packages import PACKAGES as PACKAGES
+from bleepstore.optional.own_packages import is_built_in as is_built_in
 from bleepstore.plugin import OLDEST_API_VERSION
 
 Version: TypeAlias = tuple[int, int]
-
-PACKAGES = frozenset(
-    {"bleepstore"}
-    | {f"bleepstore_{name}" for name in ("console", "metadata_raft", "minio_compat", "select")}
-    | {"bleepstore_features", "bleepstore_transfer"}
-    | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "files", "gcp", "local")}
-)
-"""The packages of BleepStore's own plugins."""
 
 ADDED: dict[Version, dict[str, str]] = {
     (2, 0): {
         "plugin": "cli monitoring raft",
         "command": "admin backup cluster compact completion health lifecycle restore user",
+        "action of admin": "configuration explain log-level quota requests server tasks uploads usage",
+        "action of cluster": "dev export join leave remove status",
+        "route": """
+            /_bleepstore/metrics /_bleepstore/v1/{path:path} /minio/admin/{path:path} /minio/health/cluster
+            /minio/health/live /minio/health/ready /minio/v2/metrics/cluster /minio/v2/metrics/node
+        """,
         "configuration section": "events metrics",
         "storage backend": "replicas sync",
         "metadata engine": "raft",
@@ -36,6 +36,10 @@ ADDED: dict[Version, dict[str, str]] = {
     (2, 4): {
         "plugin": "console jobs keys replication select",
         "command": "batch console events find key mv rekey replication sql undo",
+        "action of admin": "analytics inventory keep-deleted",
+        "action of events": "status test",
+        "action of key": "add create rotate",
+        "action of replication": "add check status",
         "configuration section": """
             bucket_logging console encryption lifecycle notifications replication select
         """,
@@ -58,12 +62,20 @@ ADDED: dict[Version, dict[str, str]] = {
             access_log analytics inventory lifecycle minio_compat notifications rehearsal undo websites
         """,
         "command": "disks salvage server status",
+        "action of cluster": "drain restart-log",
+        "action of disks": "add drain forget list",
+        "action of replication": "remove",
+        "route": "/minio/health/cluster/read",
         "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",
     },
     (2, 6): {
         "plugin": "files snapshots",
         "command": "alerts backups fork snapshot",
+        "action of alerts": "test",
+        "action of backups": "check list remove",
+        "action of cluster": "rescue-log",
+        "action of snapshot": "add list remove",
         "configuration section": "alerts backup data_dir",
         "storage backend": "files",
         "admin call": """
@@ -73,6 +85,8 @@ ADDED: dict[Version, dict[str, str]] = {
     },
     (2, 7): {
         "command": "trace",
+        "action of admin": "confirm-clock",
+        "action of backups": "find get",
         "admin call": """
             CancelBackupFiles CheckMoveFiles ConfirmClock CopyFromBackup GetBackupFiles GetBackupRun
             ListBackups RemoveEmptyFolders SearchBackups StartBackup
@@ -84,13 +98,14 @@ ADDED: dict[Version, dict[str, str]] = {
 
 ``storage backend``, ``metadata engine`` and ``key provider`` include the core's keys in their sections, such
 as ``storage.sync``. A row without a handler takes no name. ``admin call`` includes the actions
-``bleepstore:NAME`` of calls, and omits those that are as old as their hook.
+``bleepstore:NAME`` of calls, and omits those that are as old as their hook. Metrics have their own table in
+``monitoring/metric_versions.py``.
 """
 
 
-def is_built_in(module: str) -> bool:
-    """Whether the plugin in this module is a part of BleepStore."""
-    return module.partition(".")[0] in PACKAGES
+def action_kind(command: str) -> str:
+    """The kind of the names in ``bleepstore COMMAND NAME``."""
+    return f"action of {command}"
 
 
 def added_in(kind: str, name: str) -> Version:

@@ -1,13 +1,17 @@
-"""Gives plugins for earlier versions of the API the operations and events that they had then."""
+"""Gives plugins for earlier versions of the API the operations, routes and events that they had then."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from bleepstore.app.plugin_manager import Manager, Replacement
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Operation
+
+if TYPE_CHECKING:
+    from starlette.routing import BaseRoute
 
 LAST_WITHOUT_REFUSALS = (2, 6)
 """Up to this version, the server ignored all query names and headers that it did not know."""
@@ -55,6 +59,20 @@ def _requests(row: Operation) -> object:
 def _collide(one: Operation, other: Operation) -> bool:
     names = {one.name, *one.aliases} & {other.name, *other.aliases}
     return bool(names) or _requests(one) == _requests(other)
+
+
+def order_routes(manager: Manager, routes: Sequence[tuple[str, BaseRoute]]) -> list[BaseRoute]:
+    """Move each built-in route behind the routes of earlier plugins. ``routes``: with their plugins."""
+
+    def place(position: int) -> tuple[int, bool]:
+        owner, route = routes[position]
+        if owner not in manager.built_ins:
+            return position, False
+        path = getattr(route, "path", "")
+        earlier = [at for at, (plugin, _) in enumerate(routes) if manager.predates(plugin, "route", path)]
+        return max([position, *earlier]), True
+
+    return [routes[position][1] for position in sorted(range(len(routes)), key=place)]
 
 
 def sink_for_version(manager: Manager, plugin: str, sink: EventSink) -> EventSink:

@@ -12,20 +12,28 @@ import pluggy
 
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.discovery import remedy
-from bleepstore.app.earlier_plugins import LAST_WITHOUT_REFUSALS, sink_for_version
+from bleepstore.app.earlier_plugins import (
+    LAST_WITHOUT_REFUSALS,
+    choose_operations,
+    order_routes,
+    sink_for_version,
+)
 from bleepstore.app.hook_results import WrongContribution, call, contributions
-from bleepstore.app.plugin_manager import Manager, implementations
+from bleepstore.app.plugin_manager import Manager, Replacement, implementations
 from bleepstore.events import EventSink
 from bleepstore.exchange import Operation, Services
 from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.optional.parts import FEATURES
 from bleepstore.plugin import PROJECT, Context, ListingSpec, ProblemCheck
 from bleepstore.s3.registry import Registry, ThirdParties
+from bleepstore.s3.router import OperationTable
 from bleepstore.storage import ReadOnly
 from bleepstore.terminal import CommandFailed
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    from starlette.routing import BaseRoute
 
     from bleepstore.app.admin_call_names import ChosenCalls
     from bleepstore.app.trial import Trial
@@ -47,6 +55,7 @@ class Hooks:
         self.call_notices: Sequence[str] = ()
         """Lines about the admin calls that plugins share. They are set at the first use of the calls."""
         self._added_operations: set[str] = set()
+        self._listings = cache(lambda: self.by_plugin("listings", ListingSpec, lenient=True))
         self.trial: Trial | None = None
 
     def begin_trial(self, settings: Settings, database: Path) -> Settings:
@@ -88,13 +97,29 @@ class Hooks:
         """Whether a plugin that is not a part of BleepStore adds admin calls."""
         return bool(self._third_parties("admin_calls"))
 
-    def operations(self, context: Context) -> Sequence[tuple[str, Operation]]:
-        """The rows of all plugins, each with the name of its plugin."""
+    def of_third_parties(self, objects: Sequence[tuple[str, Any]]) -> list[Any]:
+        """The objects in a result of :meth:`by_plugin` that are not BleepStore's own."""
+        return [one for plugin, one in objects if plugin not in self._manager.built_ins]
+
+    def operation_table(self, context: Context) -> tuple[OperationTable, Sequence[Replacement]]:
+        """The rows of all plugins, and the built-in ones that they replace. Also raises RouteConflict."""
         rows = self.by_plugin("operations", Operation, context=context)
-        self._added_operations.update(
-            row.name for plugin, row in rows if plugin not in self._manager.built_ins
-        )
-        return rows
+        self._added_operations.update(row.name for row in self.of_third_parties(rows))
+        chosen, replacements = choose_operations(self._manager, rows)
+        if not (self._added_operations or self._third_parties("listings")):
+            return OperationTable(chosen), replacements
+        from bleepstore.app.earlier_requests import TableWithPlugins
+
+        kept = set(map(id, chosen))  # a row of a plugin can be equal to the one that it replaces
+        rows = [(plugin, row) for plugin, row in rows if id(row) in kept]
+        return TableWithPlugins(self._manager, rows, self._listings), replacements
+
+    def routes(self, context: Context, services: Services) -> Sequence[BaseRoute]:
+        """The routes of all plugins. The first one that matches a request answers it."""
+        from starlette.routing import BaseRoute
+
+        routes = self.by_plugin("routes", BaseRoute, context=context, services=services)
+        return order_routes(self._manager, routes)
 
     def sinks(self, context: Context) -> Sequence[EventSink]:
         """The event sinks of all plugins."""
@@ -113,10 +138,10 @@ class Hooks:
     def _third_parties(self, hook: str) -> set[str]:
         return {one.plugin_name for one in self._implementations(hook)} - self._manager.built_ins
 
-    def problem_checks(self, context: Context) -> Sequence[ProblemCheck]:
-        """One for each feature that is disabled or not installed, and those of all plugins.
+    def inactive_checks(self) -> Sequence[ProblemCheck]:
+        """One for each feature that is disabled or not installed.
 
-        The former come first, because they end failures that a later check would report.
+        They must precede the checks of plugins, because they end failures that a later check would report.
         """
         checks = [] if self.trial is None else [ProblemCheck(name="trial", run=self.trial.end_failures)]
         for part in (part for part in FEATURES if part.name in self.disabled_features):
@@ -124,7 +149,7 @@ class Hooks:
 
             run = partial(feature_problems, part, is_installed=part.name in self._manager.disabled_features)
             checks.append(ProblemCheck(name=part.name, run=run))
-        return [*checks, *self.all("problems", ProblemCheck, context=context)]
+        return checks
 
     def start(self, services: Services) -> None:
         if self.trial is not None and services.metadata.is_writer:
@@ -156,7 +181,7 @@ class Hooks:
             )
             return [row for hook in hooks for row in contributions(hook, Operation, context=context)]
 
-        listings = cache(lambda: self.all("listings", ListingSpec, lenient=True))
+        listings = cache(lambda: [spec for _, spec in self._listings()])
         chosen, may_share = cache(lambda: self._admin_calls(context)), self.has_foreign_admin_calls()
         have_wrappers = bool(self._third_parties("exchange_wrappers"))
         third_parties = ThirdParties(self._added_operations, have_wrappers, bool(self.earlier_readers()))
@@ -168,7 +193,8 @@ class Hooks:
                 may_share,
             ),
             MetricRegistry(
-                cache(lambda: self._core_first(self.by_plugin("metrics", callable, context=context)))
+                cache(lambda: self._built_in_first(self.by_plugin("metrics", callable, context=context))),
+                {name: self._manager.written_for(name) for name in self._third_parties("metrics")},
             ),
         )
 
@@ -184,8 +210,8 @@ class Hooks:
         self.call_notices = chosen.notices
         return chosen
 
-    def _core_first(self, objects: Sequence[tuple[str, Any]]) -> Sequence[tuple[str, Any]]:
-        return sorted(objects, key=lambda one: one[0] not in self._manager.core)
+    def _built_in_first(self, objects: Sequence[tuple[str, Any]]) -> Sequence[tuple[str, Any]]:
+        return sorted(objects, key=lambda one: one[0] not in self._manager.built_ins)
 
     def _implementations(self, hook: str) -> Sequence[pluggy.HookImpl]:
         every = implementations(self._manager, f"{PROJECT}_{hook}")

@@ -8,6 +8,7 @@ from typing import Any
 
 import pluggy
 
+from bleepstore.app.built_in_names import action_kind
 from bleepstore.app.hook_results import WrongContribution, contributions
 from bleepstore.app.plugin_manager import Manager, Replacement, hide, implementations
 from bleepstore.config.setting_values import what_cannot_be_set
@@ -47,7 +48,10 @@ class Claims:
         replacements, notices = [], []
         for implementation, kind, spec in self._specs(plugin):
             if getattr(spec, "parent", ""):
-                continue  # the first action with a name is used, and built-in plugins come first
+                # Otherwise the first action with a name is used, and built-in plugins come first.
+                if self._replaces_action(plugin, spec, owners):
+                    replacements.append(Replacement(plugin, action_kind(spec.parent), spec.name))
+                continue
             if (kind, spec.name) in owners:
                 owner = owners[kind, spec.name]
                 built_in = owner is None or owner.plugin_name in manager.built_ins
@@ -71,6 +75,15 @@ class Claims:
         manager.notices += notices
         for implementation, name in hidden:
             hide(implementation, name)
+
+    def _replaces_action(
+        self, plugin: str, action: CommandSpec, owners: Mapping[_Name, pluggy.HookImpl | None]
+    ) -> bool:
+        """Whether a built-in command got an action with this name after the plugin was written."""
+        owner = owners.get(("command", action.parent))
+        if owner is None or owner.plugin_name not in self._manager.built_ins:
+            return False
+        return self._manager.predates(plugin, action_kind(action.parent), action.name)
 
     def _specs(self, plugin: str) -> Iterator[tuple[pluggy.HookImpl, str, Any]]:
         for hook, (kind, spec_type, _) in CLAIMS.items():

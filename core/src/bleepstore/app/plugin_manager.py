@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import pluggy
 
 from bleepstore import hookspecs
-from bleepstore.app.built_in_names import Version, added_in, is_built_in
+from bleepstore.app.built_in_names import Version, action_kind, added_in, is_built_in
 from bleepstore.plugin import API_VERSION, PROJECT
 
 
@@ -22,8 +22,9 @@ class Replacement(NamedTuple):
 
     def __str__(self) -> str:
         major, minor = added_in(self.kind, self.name)
+        kind = self.kind.replace(action_kind(""), "command ")  # as in "command backups get"
         return (
-            f"plugin {self.plugin} replaces the built-in {self.kind} {self.name}, because it was written "
+            f"plugin {self.plugin} replaces the built-in {kind} {self.name}, because it was written "
             f"before version {major}.{minor} of the plugin API"
         )
 

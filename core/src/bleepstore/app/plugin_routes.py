@@ -35,9 +35,8 @@ def plugin_routes(hooks: Hooks, context: Context, services: Services) -> AsgiApp
 
 def _starlette(hooks: Hooks, context: Context, services: Services) -> AsgiApplication:
     from starlette.applications import Starlette
-    from starlette.routing import BaseRoute
 
-    routes = hooks.all("routes", BaseRoute, context=context, services=services)
+    routes = hooks.routes(context, services)
     for route in routes:
         if not getattr(route, "path", "").startswith(SERVER_PATHS):
             raise StartFailed(

@@ -255,7 +255,8 @@ def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
     """The commands, from as few plugins as ``given`` needs. Of two with the same name, the first counts."""
     from bleepstore.cli.plugin import plugin
 
-    specs = [*_replacing_commands(given), *plugin.bleepstore_commands()]
+    replacing = _replacing_commands(given)
+    specs = [*replacing, *plugin.bleepstore_commands()]
     if not _has_command(specs, given):
         specs += _feature_commands()
     if not _has_command(specs, given):
@@ -271,13 +272,22 @@ def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
         except Exception:  # show help even if a plugin or the configuration is broken
             if given is None or (unknown and not unknown[0].startswith("-") and not may_be_alias):
                 raise
-    return [
-        replace(spec, actions=[*spec.actions, *(one for one in specs if one.parent == spec.name)])
-        if spec.actions
-        else spec
-        for spec in specs
-        if not spec.parent
-    ]
+    return [_with_added_actions(spec, specs, replacing) for spec in specs if not spec.parent]
+
+
+def _with_added_actions(
+    command: CommandSpec, specs: Sequence[CommandSpec], replacing: Sequence[CommandSpec]
+) -> CommandSpec:
+    """A command with the specs whose parent it is. Those in ``replacing`` displace its own actions."""
+    if not command.actions:
+        return command
+    replaced = {spec.name for spec in replacing if spec.parent == command.name}
+    kept = [action for action in command.actions if action.name not in replaced]
+    added = [spec for spec in specs if spec.parent == command.name]
+    # The examples of a replaced action would appear in the help of the plugin's action.
+    calls = [f"bleepstore {command.name} {name} " for name in replaced]
+    examples = [line for line in command.examples if not any(call in f"{line} " for call in calls)]
+    return replace(command, actions=[*kept, *added], examples=examples)
 
 
 def _has_command(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> bool:
@@ -298,9 +308,9 @@ def _feature_commands() -> Sequence[CommandSpec]:
 
 
 def _replacing_commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
-    """The commands of earlier plugins that replace built-in ones, if ``given`` could mean one of them."""
-    from bleepstore.app.built_in_names import added_in, is_built_in
-    from bleepstore.plugin import OLDEST_API_VERSION
+    """The commands and actions of earlier plugins that replace built-in ones, if ``given`` could mean one."""
+    from bleepstore.app.built_in_names import action_kind, added_in, is_built_in
+    from bleepstore.plugin import OLDEST_API_VERSION, CommandSpec
 
     if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
         return ()
@@ -308,19 +318,22 @@ def _replacing_commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
 
     if all(is_built_in(point.module) for point in installed_plugins()):
         return ()
+    from bleepstore.app.hook_results import contributions
+    from bleepstore.app.plugin_manager import Replacement
     from bleepstore.cli.options import discover_plugins
 
     try:
         manager = discover_plugins(named_configuration(given or ()), warn=False).manager
     except (CommandFailed, OSError):  # the command reports it, if it needs the configuration
         return ()
-    names = {one.name for one in manager.replacements if one.kind == "command"}
-    return [
-        spec
-        for specs in manager.hook.bleepstore_commands()
-        for spec in specs
-        if spec.name in names and not spec.parent
-    ]
+    replacing = []
+    # In the order in which pluggy calls them, which decides between the actions of two third parties.
+    for implementation in reversed(manager.hook.bleepstore_commands.get_hookimpls()):
+        for spec in contributions(implementation, CommandSpec):
+            kind = action_kind(spec.parent) if spec.parent else "command"
+            if Replacement(implementation.plugin_name, kind, spec.name) in manager.replacements:
+                replacing.append(spec)
+    return replacing
 
 
 def named_configuration(given: Sequence[str]) -> Path | None:

@@ -342,7 +342,9 @@ def _take_environment(
     tree: SettingsTree, environ: Mapping[str, str], raw: dict[KeyPath, RawValue], used: Collection[str]
 ) -> tuple[str, ...]:
     """Read the ``BLEEPSTORE_*`` variables. Returns warnings about unknown ones."""
-    paths = tree.old_names | {at: at for at in tree.leaves}
+    # ``a.b_c`` and ``a_b.c`` have the same variable. The last one gets it, so that no setting that BleepStore
+    # adds takes the variable of a third party.
+    paths = tree.old_names | {at: at for at in sorted(tree.leaves, key=tree.is_of_third_party)}
     names = {PREFIX + "_".join(name).upper(): at for name, at in paths.items()}
     others = (TEST_PREFIX, *("_".join((*at, "")).upper() for at in tree.absent))
     read = {name: at for name, at in names.items() if at not in tree.unread}

@@ -54,7 +54,9 @@ def _without(shape: Any, names: tuple[str, ...]) -> type:
 
     doc = "The settings of a storage backend, except those that its URL gives."
     members = {"__doc__": doc, "__reduce__": reduce}
-    return make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
+    section = make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
+    section.__module__ = shape.__module__  # it shows whether the backend is built in
+    return section
 
 
 def _rebuilt(shape: Any, names: tuple[str, ...], values: dict[str, Any]) -> Any:

@@ -12,6 +12,7 @@ from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
+from bleepstore.optional.own_packages import is_built_in
 from bleepstore.optional.parts import PARTS
 from bleepstore.settings import ConfigError, Settings, has_default, settable
 
@@ -57,6 +58,11 @@ class SettingsTree:
     def plugin_sections(self) -> Collection[KeyPath]:
         """The paths of the sections of plugins."""
         return self._plugins.keys()
+
+    def is_of_third_party(self, setting: KeyPath) -> bool:
+        """Whether a setting is in the section of a plugin that is not a part of BleepStore."""
+        sections = (self._plugins.get(setting[:1]), self._plugins.get(setting[:2]))
+        return any(shape is not None and not is_built_in(shape.__module__) for shape in sections)
 
     def _walk(self, shape: type, at: KeyPath) -> None:
         self._shapes[at] = shape

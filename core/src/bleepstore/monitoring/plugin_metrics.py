@@ -17,6 +17,7 @@ from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.metrics import MetricFamily, MetricSource
 from bleepstore.monitoring.counters import FAILING_SOURCES
 from bleepstore.monitoring.metric_registry import MetricRegistry
+from bleepstore.monitoring.metric_versions import metrics_of
 
 TIMEOUT = 5.0
 """Seconds after which a source is cancelled. By default Prometheus waits for 10."""
@@ -30,22 +31,34 @@ class _Invalid(Exception):
     """The text continues "the metrics are omitted: "."""
 
 
-async def plugin_families(services: Services, taken: Iterable[str]) -> list[MetricFamily]:
-    """The families of all sources that work. ``taken``: the names of the kernel's samples."""
-    sources = services.shared[MetricRegistry].sources()
+async def with_plugin_families(
+    services: Services, of_kernel: Sequence[MetricFamily], reserved: set[str]
+) -> list[MetricFamily]:
+    """The families of the kernel and of all sources that work. ``reserved``: further names of samples."""
+    registry = services.shared[MetricRegistry]
+    sources = registry.sources()
     tasks = [asyncio.create_task(_read(source, services), name="metrics") for _, source in sources]
     try:
         if tasks:  # unlike a timeout, this does not depend on the sources' reaction to cancellation
             await asyncio.wait(tasks, timeout=TIMEOUT)
     finally:
         late = [task for task in tasks if task.cancel()]
-    families, names, failures = list[MetricFamily](), set(taken), dict[str, str]()
+    built_in = [*of_kernel]
+    added: list[MetricFamily] = []
+    failures: dict[str, str] = {}
     for (plugin, _), task in zip(sources, tasks, strict=True):
         try:
             if task in late:
                 raise _Invalid(f"its source does not end in {TIMEOUT:g} s")
-            names = _with_names(names, task.result())
-            families += task.result()
+            families = task.result()
+            if plugin in registry.third_parties:
+                known = metrics_of(registry.third_parties[plugin])
+                older = [family for family in built_in if family.name in known]
+                _check_names(families, reserved | _all_names([*older, *added]))
+                added += families
+            else:
+                _check_names(families, reserved | _all_names(built_in))
+                built_in += families
         except (MetadataBusy, MetadataUnavailable):
             continue  # that is a problem of its own
         except (Exception, asyncio.CancelledError) as error:
@@ -56,7 +69,9 @@ async def plugin_families(services: Services, taken: Iterable[str]) -> list[Metr
     area = SharedMemory.of(services).area(FAILING_SOURCES)
     with area.locked():
         area.write(failures)
-    return families
+    # A built-in family gives way to a plugin that had its name first.
+    taken = _all_names(added)
+    return [*(family for family in built_in if taken.isdisjoint(sample_names(family))), *added]
 
 
 def sample_names(family: MetricFamily) -> set[str]:
@@ -66,13 +81,16 @@ def sample_names(family: MetricFamily) -> set[str]:
     return {family.name.removesuffix("_total") + suffix for suffix in ("", "_total", "_created")}
 
 
-def _with_names(taken: set[str], families: Sequence[MetricFamily]) -> set[str]:
+def _all_names(families: Iterable[MetricFamily]) -> set[str]:
+    return {name for family in families for name in sample_names(family)}
+
+
+def _check_names(families: Sequence[MetricFamily], taken: set[str]) -> None:
     names = set(taken)
     for family in families:
         if not names.isdisjoint(own := sample_names(family)):
             raise _Invalid(f"another metric has the name {family.name}")
         names |= own
-    return names
 
 
 async def _read(source: MetricSource, services: Services) -> Sequence[MetricFamily]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from time import monotonic
@@ -54,8 +54,14 @@ log = logging.getLogger("bleepstore.problems")
 class ProblemMonitor:
     """The list of problems as one process sees it. It is in ``Services.shared``."""
 
-    def __init__(self, services: Services, checks: Iterable[ProblemCheck]) -> None:
+    def __init__(
+        self,
+        services: Services,
+        checks: Iterable[ProblemCheck],
+        of_third_parties: Sequence[ProblemCheck] = (),
+    ) -> None:
         self._services = services
+        self._of_third_parties = of_third_parties
         self._checks = (
             ProblemCheck(name="storage", run=self._check_storage),
             ProblemCheck(name="installed code", run=find_replaced_code),
@@ -157,7 +163,7 @@ class ProblemMonitor:
                 self._running[position] = asyncio.create_task(self._check(position), name="problem-check")
         await asyncio.wait(list(self._running.values()), timeout=CHECK_WAIT)
         services = self._services
-        checked = (problem for result in self._results.values() for problem in result)
+        checked = self._checked_problems()
         problems = {problem.id: problem for problem in (*services.problems.recorded(), *checked)}
         if not any(problem.fails_requests for problem in problems.values()):
             problems |= {problem.id: problem for problem in await self._check_metadata()}
@@ -192,6 +198,22 @@ class ProblemMonitor:
             backups=runs,
             backup_schedule=copy(services.problems.backup_schedule),
         )
+
+    def _checked_problems(self) -> Iterator[Problem]:
+        """The results of the checks. If a third party has the id of a built-in problem, both are listed."""
+        taken: set[str] = set()
+        built_in: list[Problem] = []
+        for position, result in self._results.items():
+            if self._checks[position] in self._of_third_parties:
+                taken.update(problem.id for problem in result)
+                yield from result
+            else:
+                built_in += result
+        for problem in built_in:
+            if problem.id in taken:
+                yield replace(problem, subject=f"{problem.subject} (built-in)".lstrip())
+            else:
+                yield problem
 
     def _with_commands(self, problems: list[Problem], runs: Sequence[BackupRun] = ()) -> list[Problem]:
         """The problems with commands that run as printed on this node. A healthy server imports nothing."""

@@ -32,7 +32,7 @@ from bleepstore.monitoring.counters import (
 )
 from bleepstore.monitoring.disk_metrics import disk_families
 from bleepstore.monitoring.filter_counts import FilterCounts
-from bleepstore.monitoring.plugin_metrics import plugin_families, sample_names
+from bleepstore.monitoring.plugin_metrics import with_plugin_families
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.monitoring.protection import protection_families, protection_of
 from bleepstore.monitoring.reply_batches import ReplyBatches
@@ -80,9 +80,8 @@ async def metrics_page(services: Services, accept: str) -> tuple[bytes, str]:
         *storage,
         *disks,
     ]
-    taken = {name for family in families for name in sample_names(family)}
-    taken |= {HISTOGRAM + suffix for suffix in ("", "_bucket", "_count", "_sum", "_created")}
-    families += await plugin_families(services, taken)
+    reserved = {HISTOGRAM + suffix for suffix in ("", "_bucket", "_count", "_sum", "_created")}
+    families = await with_plugin_families(services, families, reserved)
     # In a thread: the first request imports ``prometheus_client``, and many buckets take long.
     return await asyncio.to_thread(_page, families, totals, accept)
 

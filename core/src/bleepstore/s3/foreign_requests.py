@@ -122,17 +122,25 @@ def _subresource(x: Exchange, own: tuple[str, ...]) -> str | None:
     is_form = x.method == "POST" and x.key is None and not own
     if (is_read or is_form) and "authorization" not in x.headers:
         return None
-    is_listing = "list-type=2" in own or "versions" in own
-    known = {spec.name for spec in x.services.shared[Registry].listings()} if is_listing else set()
+    known = _listing_names(x, own)
     if (table := x.services.shared.get(OperationTable)) is not None:
         known |= table.names if is_read or not own else table.names - table.subresources
     return next((name for name in names if name not in known), None)
 
 
+def _listing_names(x: Exchange, own: tuple[str, ...]) -> set[str]:
+    """The query names that plugins have added to the operation with the query names ``own``."""
+    is_listing = "list-type=2" in own or "versions" in own
+    return {spec.name for spec in x.services.shared[Registry].listings()} if is_listing else set()
+
+
 def _objections(x: Exchange) -> Iterator[tuple[Rule, str, str]]:
     """The rule, the kind and the name of each header and parameter that the table refuses."""
     candidates = [(header_rule(name), "header", name, value) for name, value in x.headers.items()]
+    of_plugins = _listing_names(x, x.operation.query)
     for name, value in x.query.items():
+        if name in of_plugins:
+            continue
         rule = PARAMETERS.get(name, KNOWN)
         if name.lower().startswith(TIGRIS_PREFIX) and not header_rule(name.lower()).is_default:
             rule = header_rule(name.lower())

@@ -93,6 +93,9 @@ _QueryItem = tuple[str, str | None]
 class OperationTable:
     """The compiled rows."""
 
+    _has_built_in_get_part = True
+    """An earlier plugin can have its own operation with this name."""
+
     def __init__(self, rows: Iterable[Operation]) -> None:
         """Raises :class:`RouteConflict`, also if two rows have the same name.
 
@@ -144,7 +147,11 @@ class OperationTable:
             if (any_row or route.has_subresource) and route.matches(query, headers):
                 row = route.row
                 break
-        if query.get("part") and "uploadId" not in query and (row is None or row.name == "GetPart"):
+        if (
+            query.get("part")
+            and "uploadId" not in query
+            and (row is None or (row.name == "GetPart" and self._has_built_in_get_part))
+        ):
             # Links such as video.mp4?part=2 are older than GetPart, whose sub-resource has no value.
             return self.find(method, scope, {name: query[name] for name in query if name != "part"}, headers)
         return row

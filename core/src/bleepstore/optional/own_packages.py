@@ -1,0 +1,14 @@
+"""Distinguishes the code of BleepStore from that of third parties."""
+
+PACKAGES = frozenset(
+    {"bleepstore"}
+    | {f"bleepstore_{name}" for name in ("console", "metadata_raft", "minio_compat", "select")}
+    | {"bleepstore_features", "bleepstore_transfer"}
+    | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "files", "gcp", "local")}
+)
+"""The packages of BleepStore's own plugins."""
+
+
+def is_built_in(module: str) -> bool:
+    """Whether the plugin in this module is a part of BleepStore."""
+    return module.partition(".")[0] in PACKAGES
