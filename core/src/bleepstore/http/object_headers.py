@@ -39,6 +39,7 @@ SYSTEM_HEADERS = (
     "x-amz-website-redirect-location",
 )
 """Headers that are stored with an object and returned with it."""
+REDIRECT_PREFIXES = ("/", "http://", "https://")
 
 STORAGE_CLASSES = frozenset(
     {"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
@@ -94,7 +95,7 @@ def object_attributes(
         if encoding:
             kept["content-encoding"] = encoding
     target = kept.get("x-amz-website-redirect-location")
-    if target is not None and not target.startswith(("/", "http://", "https://")):
+    if target is not None and not target.startswith(REDIRECT_PREFIXES):
         raise S3Error("InvalidRedirectLocation")
     return Attributes(
         headers=kept,
@@ -162,6 +163,15 @@ def _check_size(metadata: Mapping[str, str], maximum: int) -> None:
 def metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
     """User metadata as reply headers."""
     return {META + name: _encode_value(value) for name, value in metadata.items()}
+
+
+def utf8_metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
+    """User metadata as reply headers in raw UTF-8. Values that a header cannot hold are still encoded."""
+    headers = metadata_headers(metadata)
+    for name, value in metadata.items():
+        if value.isprintable() and value == value.strip():
+            headers[META + name] = value.encode().decode("latin-1")
+    return headers
 
 
 def _decode_value(value: str) -> str:

@@ -31,6 +31,7 @@ from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.objects.name_rules import MOCK_ACCOUNT, stored_key
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import latest_marker, named_marker
 
@@ -153,12 +154,13 @@ async def authorize(x: Exchange) -> None:
         raise denied(x, region)
     if permission.action in POLICY_ACTIONS and bucket is not None and not is_owner(x, bucket):
         raise S3Error("MethodNotAllowed", Method=x.method, ResourceType="BUCKETPOLICY")
-    if x.upload is None and operation.loads is _LOAD_UPLOAD and not is_conditional_abort(x):
+    if x.upload is None and operation.loads is _LOAD_UPLOAD and not is_idempotent_abort(x):
         raise S3Error("NoSuchUpload", UploadId=x.query.get("uploadId", ""))
 
 
-def is_conditional_abort(x: Exchange) -> bool:
-    return IF_INITIATED in x.headers and x.operation.name == "AbortMultipartUpload"
+def is_idempotent_abort(x: Exchange) -> bool:
+    """Whether the request is an AbortMultipartUpload that succeeds even if the upload does not exist."""
+    return x.operation.name == "AbortMultipartUpload" and (IF_INITIATED in x.headers or follows_minio(x))
 
 
 async def _authorize_part(x: Exchange) -> None:

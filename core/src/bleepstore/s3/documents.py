@@ -15,6 +15,8 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.object_headers import declared_algorithm
 from bleepstore.s3.authorization import authorize_again
+from bleepstore.s3.minio_calls import follows_minio
+from bleepstore.xml.document_reader import Extensions
 
 T = TypeVar("T")
 XML_TYPE = "application/xml"
@@ -24,6 +26,15 @@ MIN_BYTES_PER_SECOND = 4096
 """Minimum speed at which a long document must arrive."""
 MAX_DOCUMENT_BYTES = 256 * 1024
 """Maximum size, except for lists of keys or parts. AWS allows 64 KB for CORS rules, and less for others."""
+_WITHOUT_DIGEST_AT_MINIO = frozenset(
+    {
+        "PutBucketEncryption",
+        "PutBucketReplication",
+        "PutBucketTagging",
+        "PutBucketVersioning",
+        "PutObjectLockConfiguration",
+    }
+)
 
 
 async def read_document(
@@ -41,7 +52,20 @@ async def read_document(
     misspelled element could delete or unlock an object that the client wants to keep. Raises S3Error
     MissingRequestBodyError (empty body), InvalidRequest (no digest), MalformedXML, EntityTooLarge, SlowDown.
     """
-    return await xml.read_in_turns(shape, await read_text(x, digest=digest, long=long), skipped)
+    text = await read_text(x, digest=digest, long=long)
+    text = await translate_dialect(x, shape, text)
+    return await xml.read_in_turns(shape, text, skipped)
+
+
+async def translate_dialect(
+    x: Exchange, shape: type, text: bytes, extensions: Extensions | None = None
+) -> bytes:
+    """The document in AWS's form, if the store's dialect also accepts other forms. Raises S3Error."""
+    if not follows_minio(x):
+        return text
+    from bleepstore.s3.minio_documents import in_aws_form
+
+    return await in_aws_form(shape, text, extensions)
 
 
 async def read_text(x: Exchange, *, digest: bool = False, long: bool = False) -> bytes:
@@ -49,6 +73,8 @@ async def read_text(x: Exchange, *, digest: bool = False, long: bool = False) ->
     body = await read_body(x, long=long)
     if not body:
         raise S3Error("MissingRequestBodyError")
+    if follows_minio(x) and x.operation.name in _WITHOUT_DIGEST_AT_MINIO:
+        return body
     if digest and "content-md5" not in x.headers and declared_algorithm(x.headers) is None:
         message = "Missing required header for this request: Content-MD5 OR x-amz-checksum-*"
         raise S3Error("InvalidRequest", message)

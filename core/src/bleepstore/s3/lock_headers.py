@@ -21,6 +21,7 @@ from bleepstore.s3.authorization import (
     denied,
     may,
 )
+from bleepstore.s3.minio_calls import follows_minio
 
 MODE, UNTIL = "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date"
 HOLD = "x-amz-object-lock-legal-hold"
@@ -88,12 +89,14 @@ async def lock_headers(x: Exchange, version: ObjectRecord) -> dict[str, str]:
 def wants_bypass(x: Exchange) -> bool:
     """Whether a request asks to bypass a retention in mode GOVERNANCE.
 
-    Raises S3Error InvalidArgument in a bucket without object lock.
+    Raises S3Error InvalidArgument in a bucket without object lock, except in MinIO's dialect.
     """
     value = x.headers.get(BYPASS_HEADER)
     if value is None:
         return False
     if not is_locked(x):
+        if follows_minio(x):
+            return False
         message = f"{BYPASS_HEADER} is only applicable to Object Lock enabled buckets."
         raise invalid_argument(message, BYPASS_HEADER, value)
     return value.lower() == "true"

@@ -51,6 +51,7 @@ from bleepstore.s3.foreign_requests import (
     snapshot_handler,
 )
 from bleepstore.s3.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
+from bleepstore.s3.minio_calls import drop_ignored_arguments
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
 
@@ -186,6 +187,8 @@ class Pipeline:
             refuse_listing_without_bucket(x)
         moved = authentication.query_headers
         x.headers = {**headers, **moved} if moved else headers
+        if x.services.dialect is not None:
+            drop_ignored_arguments(x)
         try:
             if operation.loads is _LOAD_DATA or operation.source is not None:
                 with self._services.metadata.reading():

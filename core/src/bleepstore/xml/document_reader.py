@@ -47,14 +47,20 @@ def read(shape: type[T], data: bytes) -> T:
 
 
 async def read_in_turns(
-    shape: type[T], data: bytes, skipped: Collection[str] | None = None, extensions: Extensions | None = None
+    shape: type[T],
+    data: bytes,
+    skipped: Collection[str] | None = None,
+    extensions: Extensions | None = None,
+    *,
+    partial: bool = False,
 ) -> T:
     """Parse like :func:`read`, and let the server answer other requests between the pieces of a document.
 
     ``skipped``: the unknown elements that are ignored, others are refused; ``None``: all are ignored.
+    ``partial``: required elements may be missing.
     Raises S3Error NotImplemented for one of ``extensions`` that is turned on.
     """
-    document = _Document(shape, skipped, extensions)
+    document = _Document(shape, skipped, extensions, partial=partial)
     for at in range(0, len(data), PIECE_BYTES):
         if len(data) > PIECE_BYTES:
             await next_turn()
@@ -71,12 +77,17 @@ class _Document:
     """Parses one document with expat, which defusedxml configures."""
 
     def __init__(
-        self, shape: type, skipped: Collection[str] | None = None, extensions: Extensions | None = None
+        self,
+        shape: type,
+        skipped: Collection[str] | None = None,
+        extensions: Extensions | None = None,
+        *,
+        partial: bool = False,
     ) -> None:
         # Imported here, because an idle server does not need these 0.7 MB.
         from defusedxml.ElementTree import DefusedXMLParser
 
-        self._reader = _Reader(shape, skipped, extensions or {})
+        self._reader = _Reader(shape, skipped, extensions or {}, partial=partial)
         parser = DefusedXMLParser(
             target=object(), forbid_dtd=True, forbid_entities=True, forbid_external=True
         )
@@ -143,8 +154,11 @@ def _children(shape: type) -> dict[str, Element]:
 class _Reader:
     """The event handlers of the parser for one document."""
 
-    def __init__(self, shape: type, skipped: Collection[str] | None, extensions: Extensions) -> None:
+    def __init__(
+        self, shape: type, skipped: Collection[str] | None, extensions: Extensions, *, partial: bool
+    ) -> None:
         self._shape = shape
+        self._partial = partial
         self._skipped = skipped
         self._extensions = extensions
         self._extension: tuple[str, list[str]] | None = None
@@ -223,13 +237,13 @@ class _Reader:
             return
         frame = self._stack.pop()
         if not self._stack:
-            self.result = _build(frame, self._shape)
+            self.result = _build(frame, self._shape, partial=self._partial)
             return
         element = frame.element
         assert element is not None
         parent = self._stack[-1]
         if frame.shape is not None:
-            value = _build(frame, frame.shape)
+            value = _build(frame, frame.shape, partial=self._partial)
         elif frame.children:
             if "".join(frame.text).strip():
                 raise malformed()
@@ -246,7 +260,7 @@ class _Reader:
             parent.values[element.field] = value
 
 
-def _build(frame: _Frame, shape: type) -> Any:
+def _build(frame: _Frame, shape: type, *, partial: bool) -> Any:
     values = frame.values
     text = "".join(frame.text)
     for element in elements(shape):
@@ -255,7 +269,7 @@ def _build(frame: _Frame, shape: type) -> Any:
             text = ""
         elif element.many and element.field in values:
             values[element.field] = tuple(values[element.field])
-        elif element.required and values.get(element.field) is None:
+        elif element.required and values.get(element.field) is None and not partial:
             raise malformed()
     if text.strip():
         raise malformed()

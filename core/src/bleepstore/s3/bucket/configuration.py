@@ -29,7 +29,8 @@ from bleepstore._values import HashableValue
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Operation, Reply
 from bleepstore.metadata.commands import PutBucketDocument
-from bleepstore.s3.documents import XML_TYPE, document, read_text
+from bleepstore.s3.documents import XML_TYPE, document, read_text, translate_dialect
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.router import BUCKET, row
 from bleepstore.xml.document_reader import Extensions
 
@@ -100,6 +101,7 @@ class Configuration(HashableValue):
         """The document of a Put, for ``check``. Raises S3Error."""
         assert self.shape is not None
         text = await read_text(x, digest=self.digest, long=self.long)
+        text = await translate_dialect(x, self.shape, text, self.extensions)
         return await xml.read_in_turns(self.shape, text, self.skipped, self.extensions)
 
     async def put(self, x: Exchange) -> Reply:
@@ -112,6 +114,8 @@ class Configuration(HashableValue):
     async def delete(self, x: Exchange) -> Reply:
         """The status is 204 even if there was no document."""
         await put_bucket_document(x, self.name, None)
+        if follows_minio(x) and x.operation.name == "DeleteBucketReplication":
+            return Reply(status=200)  # minio-go takes 204 for an error
         return Reply(status=204)
 
     def without_put(self, refusal: Callable[[], S3Error]) -> Configuration:

@@ -6,6 +6,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.objects.name_rules import check_key
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.tags import object_tags
 from bleepstore.xml.shapes import AnalyticsFilter, IntelligentTieringFilter, MetricsFilter, Tag
 
@@ -32,3 +33,8 @@ def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFil
 def accepts_invented_targets(x: Exchange) -> bool:
     """Whether a notification rule may name a queue, topic or function that does not exist."""
     return is_lenient(x.services)
+
+
+def accepts_minio_rules(x: Exchange) -> bool:
+    """Whether lifecycle and notification rules may exceed the limits that AWS has and MinIO does not."""
+    return follows_minio(x)

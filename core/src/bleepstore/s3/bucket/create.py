@@ -36,8 +36,8 @@ from bleepstore.s3.bucket.namespace import check_namespace
 from bleepstore.s3.bucket.object_lock import documents_at_creation
 from bleepstore.s3.bucket.ownership import check_available
 from bleepstore.s3.documents import read_body
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.tags import bucket_tags
-from bleepstore.settings import Settings
 from bleepstore.xml.shapes import CreateBucketConfiguration
 
 _REGIONS = """
@@ -67,7 +67,7 @@ async def create_bucket(x: Exchange) -> Reply:
     configuration = xml.read(CreateBucketConfiguration, body) if body else CreateBucketConfiguration()
     if RegionalEndpoints in x.services.shared:
         _check_endpoint(x, configuration.location_constraint)
-    region = _region(configuration.location_constraint, x.services.settings)
+    region = _region(x, configuration.location_constraint)
     check_namespace(x, account, region)
     if configuration.location is not None or configuration.bucket is not None:
         raise S3Error("NotImplemented", "Directory buckets are not implemented.")
@@ -154,12 +154,14 @@ def _ownership(x: Exchange) -> str | None:
     return chosen
 
 
-def _region(constraint: str | None, settings: Settings) -> str:
+def _region(x: Exchange, constraint: str | None) -> str:
     """The region of a new bucket: the configured region, or if there is none, the region in the request.
 
     Raises S3Error as :func:`_check_location`, and InvalidLocationConstraint for an invalid region.
     """
-    region = configured_region(settings)
+    region = configured_region(x.services.settings)
+    if follows_minio(x) and constraint in (None, "", region):
+        return region or CLASSIC_REGION
     if region is not None:
         _check_location(constraint, region)
         return region

@@ -12,6 +12,7 @@ from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_C, SSE_KMS,
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.encryption_headers import MAX_KEY_NAME
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.xml.shapes import (
     BlockedEncryptionTypes,
     ServerSideEncryptionByDefault,
@@ -53,6 +54,8 @@ def _default(x: Exchange, default: ServerSideEncryptionByDefault) -> tuple[str, 
 
 
 def _show(x: Exchange, stored: bytes | None) -> ServerSideEncryptionConfiguration | None:
+    if stored is None and follows_minio(x):
+        return None  # MinIO reports only a configuration that a client has set
     rule = EncryptionRule.load(stored)
     algorithm = rule.algorithm or (SSE_S3 if x.services.objects.encrypts_all else None)
     if stored is None and algorithm is None:
@@ -64,6 +67,8 @@ def _show(x: Exchange, stored: bytes | None) -> ServerSideEncryptionConfiguratio
         bucket_key_enabled=rule.bucket_key,
         blocked_encryption_types=blocked,
     )
+    if not rule.bucket_key and follows_minio(x):
+        shown.bucket_key_enabled = None  # minio-java 8 cannot parse this element
     return ServerSideEncryptionConfiguration(rules=(shown,))
 
 

@@ -27,6 +27,7 @@ from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.listing.paging import make_token, page_size, read_token
 from bleepstore.s3.lock_headers import bypasses
+from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.object.object_changes import change_object
 from bleepstore.s3.version_headers import VERSION_ID, read_version
 from bleepstore.xml.shapes import AnnotationEntry, ListObjectAnnotationsOutput, PutObjectAnnotationOutput
@@ -112,6 +113,11 @@ async def list_object_annotations(x: Exchange) -> Reply:
             next_continuation_token=make_token(listed[limit - 1].name) if len(listed) > limit > 0 else None,
         )
     )
+    if is_minio_sdk(x, "go"):
+        # minio-go expects a flat list of <Annotation>, and reads AWS's form as an empty list.
+        assert isinstance(reply.body, bytes)
+        flat = reply.body.replace(b"<Annotations>", b"").replace(b"</Annotations>", b"")
+        reply.body = flat.replace(b"AnnotationEntry>", b"Annotation>")
     reply.headers |= _version_header(x)
     return reply
 

@@ -17,6 +17,7 @@ from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import key_of_read
 from bleepstore.s3.listing.paging import PAGE
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.version_headers import read_version
 from bleepstore.storage import BlobMissing
 from bleepstore.xml.shapes import (
@@ -49,7 +50,7 @@ async def _attributes(x: Exchange) -> Reply:
         GetObjectAttributesResponse(
             e_tag=record.etag if "ETag" in requested else None,
             checksum=_checksum(checksum) if "Checksum" in requested and checksum is not None else None,
-            object_parts=await _parts(x, record) if "ObjectParts" in requested and record.parts else None,
+            object_parts=await _parts(x, record) if "ObjectParts" in requested else None,
             storage_class=attributes.storage_class if "StorageClass" in requested else None,
             object_size=record.size if "ObjectSize" in requested else None,
         )
@@ -80,10 +81,14 @@ def _checksum(checksum: ObjectChecksum) -> Checksum:
     return Checksum(checksum_type=checksum.type, **checksum_fields(bare))
 
 
-async def _parts(x: Exchange, record: ObjectRecord) -> GetObjectAttributesParts:
-    assert record.segments is not None
+async def _parts(x: Exchange, record: ObjectRecord) -> GetObjectAttributesParts | None:
+    if not record.parts and not follows_minio(x):
+        return None
     limit = min(_number(x, "x-amz-max-parts", PAGE), PAGE)
     marker = _number(x, "x-amz-part-number-marker", 0)
+    if not record.parts:
+        return _single_part(record, marker, limit)
+    assert record.segments is not None
     checksum = record.properties.attributes.checksum
     parts = await x.services.metadata.parts(record.segments, after=marker, limit=limit + 1)
     if not parts and not await x.services.metadata.parts(record.segments, limit=1):
@@ -96,12 +101,26 @@ async def _parts(x: Exchange, record: ObjectRecord) -> GetObjectAttributesParts:
         max_parts=limit,
         is_truncated=len(parts) > limit > 0,
         # As on AWS, parts are listed only if they have their own checksums. Otherwise only their number is
-        # returned.
+        # returned. MinIO always lists them.
         parts=tuple(
             ObjectPart(part_number=part.number, size=part.size, **checksum_fields(part.checksum))
             for part in page
-            if checksum is not None and checksum.type == COMPOSITE
+            if follows_minio(x) or (checksum is not None and checksum.type == COMPOSITE)
         ),
+    )
+
+
+def _single_part(record: ObjectRecord, marker: int, limit: int) -> GetObjectAttributesParts:
+    """MinIO describes an object that was uploaded in one request as one part."""
+    parts = (ObjectPart(part_number=1, size=record.size),)
+    page = parts[marker : marker + limit]
+    return GetObjectAttributesParts(
+        total_parts_count=1,
+        part_number_marker=marker,
+        next_part_number_marker=len(page),
+        max_parts=limit,
+        is_truncated=False,
+        parts=page,
     )
 
 

@@ -37,6 +37,7 @@ from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers, requested_encryption
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import lock_from_headers
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.object.put import reject_part_number
 from bleepstore.s3.replica_headers import default_class
 from bleepstore.s3.tags import tag_pairs, tags_from_header
@@ -71,7 +72,14 @@ async def _copy(
     attributes = replace(attributes, encryption=encryption)
     # A copy of a specific version onto its own key restores that version, also if it is the latest.
     if record.bucket == bucket.id and record.key == x.key and not replaced and source.version is None:
-        _check_self_copy(x, record, attributes)
+        if follows_minio(x) and _replaces(x, "x-amz-tagging-directive"):
+            # At MinIO, new tags are enough of a change, and the object keeps its storage class.
+            current_class = record.properties.attributes.storage_class
+            attributes = replace(
+                attributes, storage_class=storage_class(x.headers, x.services, current_class)
+            )
+        else:
+            _check_self_copy(x, record, attributes)
     owner, acl, tags, lock = await _requested(x, source)
     is_annotated = await copies_annotations(x, source, encryption)
     condition = write_condition(x.headers)

@@ -32,6 +32,7 @@ from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.error_replies import FAULTS, OUTAGES, s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, wants_bypass
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.object.delete_conditions import entry_conditions, has_size_or_date
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import check_version_id, version_id
@@ -110,6 +111,8 @@ async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> lis
     if (dialect := x.services.dialect) is not None:
         for entry in entries:
             entry.key = dialect.stored_key(entry.key or "")
+            if entry.version_id == "" and follows_minio(x):
+                entry.version_id = None
     refusals: list[Error | None] = []
     async for entry in in_turns(entries):  # a long policy may need milliseconds for one key
         refusals.append(await _attempt(x, entry, _authorize(x, entry)))

@@ -14,7 +14,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.conditions import decide
 from bleepstore.http.dates import http_date, parse_http_date
-from bleepstore.http.object_headers import metadata_headers
+from bleepstore.http.object_headers import metadata_headers, utf8_metadata_headers
 from bleepstore.http.ranges import Span, Unsatisfiable, invalid_range, parse_range
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.metadata import Checksum, ObjectRecord
@@ -25,6 +25,7 @@ from bleepstore.s3.checksum_headers import checksum_headers
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_read
 from bleepstore.s3.lifecycle_headers import expiration_headers
 from bleepstore.s3.lock_headers import is_locked, lock_headers
+from bleepstore.s3.minio_calls import follows_minio, is_minio_sdk
 from bleepstore.s3.replica_headers import status_header
 from bleepstore.s3.tags import tag_count
 from bleepstore.s3.upload.part import part_number
@@ -141,7 +142,11 @@ def _stored_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
         **attributes.headers,
     }
     if attributes.metadata:
-        headers |= metadata_headers(attributes.metadata)
+        # These SDKs send raw UTF-8, and minio-java does not decode the words of RFC 2047.
+        if is_minio_sdk(x, "go", "java"):
+            headers |= utf8_metadata_headers(attributes.metadata)
+        else:
+            headers |= metadata_headers(attributes.metadata)
     if attributes.storage_class != "STANDARD":
         headers["x-amz-storage-class"] = attributes.storage_class
     if attributes.encryption is not None or x.services.settings.storage.encrypted_at_rest:
@@ -187,6 +192,8 @@ async def _select(x: Exchange, record: ObjectRecord) -> _Selection:
     try:
         span = parse_range(header, record.size)
     except Unsatisfiable:
+        if record.size == 0 and header.startswith("bytes=-") and follows_minio(x):
+            return whole  # MinIO returns the last bytes even of an empty object
         raise invalid_range(header, record.size) from None
     return whole if span is None else _Selection(span, True, None)
 
@@ -213,4 +220,6 @@ async def _part(x: Exchange, record: ObjectRecord, number: int, whole: _Selectio
     start, part = located
     composite = whole.checksum is not None and whole.checksum.type == "COMPOSITE"
     checksum = replace(part.checksum, type="COMPOSITE") if part.checksum and composite else None
+    if checksum is None and is_minio_sdk(x, "go"):
+        checksum = part.checksum  # other clients could take it for the checksum of the whole object
     return _Selection(Span(start, part.size), part.size > 0, checksum, record.parts)

@@ -8,12 +8,18 @@ from __future__ import annotations
 from bleepstore.auth.policies.controls import acl_document, reject_disabled_acls, requested_acl
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import document, read_body
+from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
 
 
 async def get_object_acl(x: Exchange) -> Reply:
     properties = x.loaded_object.properties
-    return document(await acl_document(x, properties.acl, properties.owner))
+    reply = document(await acl_document(x, properties.acl, properties.owner))
+    if follows_minio(x):
+        # minio-java requires this element, which AWS does not have. The only grantee is the owner.
+        assert isinstance(reply.body, bytes)
+        reply.body = reply.body.replace(b"</Grantee>", b"<Type>CanonicalUser</Type></Grantee>")
+    return reply
 
 
 async def put_object_acl(x: Exchange) -> Reply:

@@ -29,6 +29,7 @@ from bleepstore.s3.content_range import MIN_PART_BYTES
 from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.s3.event_origin import event_origin
+from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.replica_headers import requested_replica
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.s3.upload.late_checksums import verify_late_checksums
@@ -226,6 +227,8 @@ def _runs(numbers: Sequence[int]) -> tuple[tuple[int, int], ...]:
 
 async def _reply(x: Exchange, upload: UploadRecord, committed: Committed) -> Reply:
     checksum = committed.checksum
+    if upload.algorithm is None and is_minio_sdk(x, "java"):
+        checksum = None  # minio-java 8 cannot parse a reply with a checksum, and then returns no ETag
     reply = document(
         CompleteMultipartUploadResult(
             # The URL of the request, because the host may name the bucket, and a proxy may change the path.

@@ -15,7 +15,7 @@ from bleepstore.http.object_headers import object_attributes, reject_unsupported
 from bleepstore.metadata import ObjectProperties, Reason, Refused, UploadRecord
 from bleepstore.metadata.commands import AbortUpload, CreateUpload
 from bleepstore.objects.checksums import upload_type
-from bleepstore.s3.authorization import IF_INITIATED, authorize_again, is_conditional_abort
+from bleepstore.s3.authorization import IF_INITIATED, authorize_again, is_idempotent_abort
 from bleepstore.s3.checksum_headers import requested_algorithm
 from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import encryption_headers, requested_encryption
@@ -89,18 +89,19 @@ def _checksum(x: Exchange) -> tuple[str | None, str | None]:
 
 
 async def abort_multipart_upload(x: Exchange) -> Reply:
-    if not is_conditional_abort(x):
+    if not is_idempotent_abort(x):
         await _abort(x, pending_upload(x))
         return Reply(status=204)
-    initiated = parse_http_date(x.headers[IF_INITIATED])
-    if initiated is None:
+    initiated = parse_http_date(x.headers.get(IF_INITIATED, ""))
+    if initiated is None and IF_INITIATED in x.headers:
         message = f"{IF_INITIATED} must be a date such as Fri, 02 Jan 2026 03:04:05 GMT."
         raise invalid_argument(message, IF_INITIATED, x.headers[IF_INITIATED])
     if x.upload is None and x.services.metadata.replicated:  # another node may have the upload
         await x.services.metadata.current()
         await authorize_again(x)
     if (upload := x.upload) is not None and upload.completed is None:
-        if initiated // 1000 != upload.created // 1000:  # listings show whole seconds
+        # Listings show whole seconds.
+        if initiated is not None and initiated // 1000 != upload.created // 1000:
             raise S3Error("PreconditionFailed", Condition=IF_INITIATED)
         try:
             await _abort(x, upload)

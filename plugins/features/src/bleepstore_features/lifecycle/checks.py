@@ -18,6 +18,7 @@ MAX_PREFIX_BYTES = 1024
 MAX_DAYS = (1 << 31) - 1
 MAX_NEWER_VERSIONS = 100
 """Maximum of NewerNoncurrentVersions."""
+MAX_NEWER_VERSIONS_AT_MINIO = (1 << 31) - 1
 TARGETS = frozenset(CLASSES) - {"STANDARD", "REDUCED_REDUNDANCY"}
 NO_SUCH_CLASS = (
     "'{}' is not a storage class that a transition can name. This server has no remote tiers, such as those "
@@ -27,11 +28,13 @@ MIN_DAYS = {"STANDARD_IA": 30, "ONEZONE_IA": 30}
 """Minimum age of an object in days for a transition to this class."""
 
 
-def check_rules(configuration: LifecycleConfiguration, *, classes: bool, archives: bool) -> None:
+def check_rules(
+    configuration: LifecycleConfiguration, *, classes: bool, archives: bool, minio: bool = False
+) -> None:
     """Raises S3Error.
 
     ``classes``: whether the server supports transitions to other storage classes. ``archives``: whether these
-    can be archive classes such as GLACIER.
+    can be archive classes such as GLACIER. ``minio``: whether the store has MinIO's dialect.
     """
     if not configuration.rules:
         raise S3Error("MalformedXML")
@@ -44,8 +47,8 @@ def check_rules(configuration: LifecycleConfiguration, *, classes: bool, archive
         seen.add(rule.id or "")
         if rule.status not in ("Enabled", "Disabled"):
             raise S3Error("MalformedXML")
-        _check_filter(rule)
-        _check_actions(rule)
+        _check_filter(rule, minio=minio)
+        _check_actions(rule, minio=minio)
         _check_transitions(rule, classes=classes, archives=archives)
         _check_order(rule)
 
@@ -54,7 +57,7 @@ def _invalid(message: str) -> S3Error:
     return S3Error("InvalidArgument", message)
 
 
-def _check_filter(rule: LifecycleRule) -> None:
+def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
     if (rule.filter is None) == (rule.prefix is None):
         raise S3Error("MalformedXML")
     filtered = rule.filter or LifecycleRuleFilter(prefix=rule.prefix)
@@ -74,6 +77,10 @@ def _check_filter(rule: LifecycleRule) -> None:
         raise S3Error(
             "InvalidRequest", "'ObjectSizeLessThan' has to be greater than 'ObjectSizeGreaterThan'."
         )
+    # MinIO accepts the following actions with any filter. Tags and sizes match no marker and no upload,
+    # except that a maximum size would match all uploads, because their size counts as 0.
+    if minio and (rule.abort_incomplete_multipart_upload is None or smaller is None):
+        return
     sized = larger is not None or smaller is not None
     if rule.abort_incomplete_multipart_upload is not None and (tags or sized):
         what = "Tags" if tags else "Object Size"
@@ -83,7 +90,7 @@ def _check_filter(rule: LifecycleRule) -> None:
         raise S3Error("MalformedXML")
 
 
-def _check_actions(rule: LifecycleRule) -> None:
+def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
     expiration, noncurrent = rule.expiration, rule.noncurrent_version_expiration
     abort = rule.abort_incomplete_multipart_upload
     if not (expiration or noncurrent or abort or rule.transitions or rule.noncurrent_version_transitions):
@@ -100,7 +107,7 @@ def _check_actions(rule: LifecycleRule) -> None:
         if days is None and newer is None:
             raise S3Error("MalformedXML")
         _check_days(days, "'NoncurrentDays' for NoncurrentVersionExpiration action")
-        _check_newer(newer)
+        _check_newer(newer, MAX_NEWER_VERSIONS_AT_MINIO if minio else MAX_NEWER_VERSIONS)
     if abort is not None:
         if abort.days_after_initiation is None:
             raise S3Error("MalformedXML")
@@ -181,9 +188,9 @@ def _check_days(days: int | None, what: str) -> None:
         raise _invalid(f"{what} must be a positive integer")
 
 
-def _check_newer(newer: int | None) -> None:
-    if newer is not None and not 0 < newer <= MAX_NEWER_VERSIONS:
-        raise _invalid(f"'NewerNoncurrentVersions' must be a positive integer up to {MAX_NEWER_VERSIONS}")
+def _check_newer(newer: int | None, maximum: int = MAX_NEWER_VERSIONS) -> None:
+    if newer is not None and not 0 < newer <= maximum:
+        raise _invalid(f"'NewerNoncurrentVersions' must be a positive integer up to {maximum}")
 
 
 def _check_date(text: str | None) -> None:

@@ -13,7 +13,8 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.document_names import LIFECYCLE
 from bleepstore.s3.bucket.configuration import Configuration
-from bleepstore.s3.documents import read_text
+from bleepstore.s3.bucket.configuration_checks import accepts_minio_rules
+from bleepstore.s3.documents import read_text, translate_dialect
 from bleepstore.storage import Layout
 from bleepstore.xml.shapes import LifecycleConfiguration
 
@@ -49,6 +50,7 @@ class _BucketLifecycle(Configuration):
     async def read(self, x: Exchange) -> tuple[LifecycleConfiguration, bytes]:
         # If a misspelled element were ignored, the filter could match all objects, which would be deleted.
         text = await read_text(x, digest=True)
+        text = await translate_dialect(x, LifecycleConfiguration, text, _MINIO_ELEMENTS)
         return await xml.read_in_turns(LifecycleConfiguration, text, (), _MINIO_ELEMENTS), text
 
 
@@ -69,6 +71,7 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
         configuration,
         classes=storage.capabilities.layout is Layout.OPAQUE,
         archives=settings.cold_classes != "refuse",
+        minio=accepts_minio_rules(x),
     )
     if x.services.objects.is_read_only and any(
         rule.status == "Enabled" and rule.expiration is not None for rule in configuration.rules

@@ -19,7 +19,7 @@ from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.bucket.configuration_checks import accepts_invented_targets
+from bleepstore.s3.bucket.configuration_checks import accepts_invented_targets, accepts_minio_rules
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.event_delivery import NewSinks
@@ -116,7 +116,7 @@ async def check(x: Exchange, requested: NotificationConfiguration) -> Notificati
     if not (configurations or has_bridge):
         return None
     refuse_session(x.identity, "configure notifications")
-    await _check_rules(requested)
+    await _check_rules(requested, minio=accepts_minio_rules(x))
     targets = Targets.of(x.services)
     arns = (arn_of(one) for one in configurations if not (is_lenient and _is_invented(targets, one)))
     names = _target_names(targets, arns)
@@ -205,17 +205,19 @@ def _invalid_targets(arns: Iterable[str], reason: str) -> S3Error:
     return invalid_argument(message, listed, reason)
 
 
-async def _check_rules(configuration: NotificationConfiguration) -> None:
-    """Check everything except the targets. Raises S3Error."""
+async def _check_rules(configuration: NotificationConfiguration, *, minio: bool = False) -> None:
+    """Check everything except the targets. ``minio``: the store has that dialect. Raises S3Error."""
     configurations = target_configurations(configuration)
     if len(configurations) > MAX_RULES:
         message = f"A bucket can have at most {MAX_RULES} notification configurations."
         raise invalid_argument(message, "NotificationConfiguration", str(len(configurations)))
-    _check_ids(one.id for one in configurations if one.id)
+    _check_ids((one.id for one in configurations if one.id), unique=not minio)
     async for one in in_turns(configurations):
         _check_events(one.events)
         _check_filter(filter_rules(one))
     async for rule, other in in_turns(combinations(rules_of(configuration), 2)):
+        if minio and replace(rule, id=other.id) != other:
+            continue  # MinIO refuses only a repeated rule. A target still gets each event once.
         if rule.overlaps(other):
             raise _overlap(rule, other)
 
@@ -238,11 +240,11 @@ def _check_events(events: Sequence[str]) -> None:
         raise S3Error("NotImplemented", message)
 
 
-def _check_ids(ids: Iterable[str]) -> None:
+def _check_ids(ids: Iterable[str], *, unique: bool) -> None:
     for id, count in Counter(ids).items():
         if len(id) > MAX_ID_LENGTH:
             raise invalid_argument(f"The Id has more than {MAX_ID_LENGTH} characters.", "Id", id)
-        if count > 1:
+        if unique and count > 1:
             raise invalid_argument("Same ID used for multiple configurations. IDs must be unique", "Id", id)
 
 
