@@ -53,5 +53,6 @@ async def test_part_may_name_its_place_in_the_object_but_not_be_a_piece(house):
     assert await status(1, "bytes 6000000-6000004/6000005") == 400
     assert not house.storage.memory.blobs
     assert await status(1, "bytes 0-5999999/6000005", bytes(6_000_000)) == 200
+    assert await status(2, "bytes 7000000-7000004/7000005") == 400
     assert await status(2, "bytes 6000000-6000004/6000005") == 200
     assert await status(2, "bytes 0-4/5") == 200

@@ -70,6 +70,13 @@ def test_trace_has_the_message_of_400_and_501_from_before_it_was_opened(unwatche
         assert cause_of(server, reply) == reply["Error"]["Message"]
 
 
+def test_trace_counts_the_keys_that_delete_objects_has_kept(unwatched):
+    unwatched.s3.put_object(Bucket="photos", Key="key")
+    entries = [{"Key": "key", "Size": 1}, {"Key": "absent"}]
+    reply = unwatched.s3.delete_objects(Bucket="photos", Delete={"Objects": entries})
+    assert cause_of(unwatched, reply) == "Keys that were not deleted: 1 with PreconditionFailed."
+
+
 def test_message_that_quotes_the_request_needs_the_permission_for_details(own, reader):
     with refused("MalformedPolicy", 400) as reply:
         own.s3.put_bucket_policy(Bucket="photos", Policy='{"private-name": 1, "Statement": []}')

@@ -64,7 +64,8 @@ class Recorder:
         else:
             self._batches(reply)
         is_refusal = status in (400, 403, 501) or (status > 400 and unknown_domain.may_explain_error(x))
-        is_refusal = is_refusal or (reply.operation == "DeleteObjects" and hasattr(x, "refusal"))
+        if reply.operation == "DeleteObjects" and hasattr(x, "deletions"):
+            is_refusal = any(error for _, _, error in x.deletions)
         if is_watched or is_refusal:
             self._tracer.record(reply, is_refusal=is_refusal, is_watched=is_watched)
 

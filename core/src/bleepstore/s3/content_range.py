@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from bleepstore.errors import S3Error, invalid_argument
+from bleepstore.metadata import MetadataEngine, UploadRecord
 from bleepstore.objects.store import Received
 
 CONTENT_RANGE = "content-range"
@@ -46,6 +47,21 @@ def check_content_range(header: str, size: int | None, *, part: int | None = Non
     may_be_last = is_last or (match[3] == "*" and part > 1)
     has_valid_length = may_be_last or length >= MIN_PART_BYTES
     if not (has_valid_start and has_valid_length):
+        raise _refusal(header)
+
+
+async def check_start_of_part(header: str, metadata: MetadataEngine, upload: UploadRecord, part: int) -> None:
+    """Refuse the rest of a resumed part. It looks like a last part, but does not follow the earlier ones."""
+    match = re.fullmatch(_RANGE, header.lower())
+    if match is None:
+        return
+    start = int(match[1])
+    is_last = match[3] == str(int(match[2]) + 1)
+    if start == 0 or not is_last:
+        return
+    sizes = [stored.size for stored in await metadata.parts(upload.segments) if stored.number < part]
+    # Parts may arrive in any order, so the place is known only if all earlier ones are stored.
+    if len(sizes) == part - 1 and sum(sizes) != start:
         raise _refusal(header)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 
 from bleepstore.admin.tracing.missing_right import missing_right
@@ -70,11 +71,15 @@ def denial_cause(x: Exchange) -> Cause:
 
 
 def batch_delete_cause(x: Exchange) -> Cause:
-    """The cause for the last key of a DeleteObjects that was refused. The request itself has succeeded."""
+    """The cause for the last denied key of a successful DeleteObjects, or else the counts of its errors."""
     evidence = evidence_of(x)
     if isinstance(evidence, RefusedAccess) and evidence.permission is x.operation.permission:
         return missing_right(x, evidence)
-    return Cause.of("")
+    errors = Counter(error for _, _, error in x.deletions if error)
+    if not errors:
+        return Cause.of("")
+    counts = ", ".join(f"{count} with {error}" for error, count in errors.items())
+    return Cause.of(f"Keys that were not deleted: {counts}.")
 
 
 def _other_cause(x: Exchange, reason: str, elements: Mapping[str, str]) -> str:

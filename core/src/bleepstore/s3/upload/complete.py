@@ -28,6 +28,7 @@ from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.content_range import MIN_PART_BYTES
 from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
+from bleepstore.s3.error_replies import s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.replica_headers import requested_replica
@@ -35,7 +36,7 @@ from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.s3.upload.late_checksums import verify_late_checksums
 from bleepstore.s3.upload.part import MAX_PARTS
 from bleepstore.s3.version_headers import written_version
-from bleepstore.storage import BlobMissing
+from bleepstore.storage import BlobMissing, Unavailable
 from bleepstore.xml.shapes import CompletedPart, CompleteMultipartUpload, CompleteMultipartUploadResult
 
 MAX_ATTEMPTS = 8
@@ -79,6 +80,8 @@ async def _complete(x: Exchange, requested: Sequence[CompletedPart]) -> Reply:
             await x.services.metadata.current()
             if await _reload(x, upload) == upload:
                 raise _lost_part(x, upload, fault) from fault
+        except Unavailable as fault:
+            raise _unavailable(x, fault) from fault
         except S3Error:
             # The parts may be missing because the upload was completed or aborted after it was loaded.
             if await _reload(x, upload) == upload:
@@ -156,10 +159,18 @@ def _invalid_part(upload: UploadRecord, requested: CompletedPart) -> S3Error:
 def _lost_part(x: Exchange, upload: UploadRecord, fault: BlobMissing) -> S3Error:
     """Log the loss, and return the error for the client."""
     log.warning("cannot complete the upload %s, request %s: %s", upload.id, x.request_id, fault)
-    if not isinstance(fault, PartLost):  # a cloud does not say which part it lacks
-        return S3Error("InvalidPart", UploadId=upload.id)
+    if not isinstance(fault, PartLost):  # the backend of a gateway does not say which part it lacks
+        message = "The stored data of a part is missing or has changed. Upload the parts again."
+        return S3Error("InvalidPart", message, UploadId=upload.id)
     message = f"The stored data of part {fault.number} is missing or damaged. Upload this part again."
     return S3Error("InvalidPart", message, UploadId=upload.id, PartNumber=str(fault.number))
+
+
+def _unavailable(x: Exchange, fault: Unavailable) -> S3Error:
+    error = s3_error(fault, x)
+    if error.code == "SlowDown":  # its usual message blames the request rate
+        error.message = "A disk, node or cloud that stores the parts is not available. Try again later."
+    return error
 
 
 def _check_sizes(parts: Sequence[PartRecord]) -> None:

@@ -16,7 +16,12 @@ from bleepstore.objects.checksums import ALGORITHMS, COMPOSITE
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewPart
 from bleepstore.s3.arguments import integer
 from bleepstore.s3.authorization import authorize_received, may_have_changed
-from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range, check_received_range
+from bleepstore.s3.content_range import (
+    CONTENT_RANGE,
+    check_content_range,
+    check_received_range,
+    check_start_of_part,
+)
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.storage import BlobMissing
 
@@ -43,6 +48,7 @@ async def upload_part(x: Exchange) -> Reply:
     content_range = x.headers.get(CONTENT_RANGE)
     if content_range:
         check_content_range(content_range, x.body.length, part=number)
+        await check_start_of_part(content_range, x.services.metadata, upload, number)
     algorithm = _check_algorithm(x, upload)
     try:
         received = await x.services.objects.receive(
