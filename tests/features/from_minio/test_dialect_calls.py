@@ -121,6 +121,10 @@ def test_call_is_accepted_only_in_the_dialect(bucket, aws_host, name):
     assert strict.signed(*CALLS[name]).status in (400, 404, 416)
 
 
+def test_abort_of_missing_upload_with_invalid_key_is_refused(bucket):
+    assert bucket.signed("DELETE", "/./a?uploadId=abc").status == 400
+
+
 def test_configuration_needs_no_digest(bucket):
     path = f"/{bucket.name}?versioning"
     headers = bucket.signer.sign("PUT", path, {"Host": bucket.host}).headers

@@ -99,6 +99,9 @@ async def abort_multipart_upload(x: Exchange) -> Reply:
     if x.upload is None and x.services.metadata.replicated:  # another node may have the upload
         await x.services.metadata.current()
         await authorize_again(x)
+    if x.upload is None and x.services.dialect is not None:
+        # MinIO refuses such a key. An upload from before the dialect can have it, and can still be aborted.
+        x.services.dialect.check_new_key(x.key or "")
     if (upload := x.upload) is not None and upload.completed is None:
         # Listings show whole seconds.
         if initiated is not None and initiated // 1000 != upload.created // 1000:
