@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 from bleepstore.metadata import Attributes, Checksum
 from bleepstore.objects.checksums import ALGORITHMS, checksummer
-from bleepstore.sqlite.files.file_tree import Spelling, _folded
+from bleepstore.objects.file_tree import Spelling, _folded
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.findings import is_key
 from bleepstore_transfer.import_sources import Item, Opened, Source

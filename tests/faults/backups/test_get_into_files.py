@@ -87,7 +87,7 @@ def test_full_disk_and_damaged_backup_leave_the_former_file(aging, here, monkeyp
     (here / "large").write_bytes(b"former")
     words = ("backups", "get", "s3://photos/large", aging.data, "--to", "./large", "--overwrite")
     with monkeypatch.context() as patch:
-        patch.setattr("bleepstore.sqlite.files.file_tree.sync_file", fail)
+        patch.setattr("bleepstore.objects.file_tree.sync_file", fail)
         assert "large: No space left" in aging.run(*words, status=2)
     for blob in aging.files("blobs"):
         change(blob)

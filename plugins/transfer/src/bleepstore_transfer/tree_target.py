@@ -14,7 +14,7 @@ from pathlib import Path
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectRecord
-from bleepstore.sqlite.files.file_tree import (
+from bleepstore.objects.file_tree import (
     DISK_ERRORS,
     FileTree,
     has_size_and_time,

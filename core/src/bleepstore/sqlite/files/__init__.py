@@ -1,1 +1,1 @@
-"""The files of a database, the disks that hold them, and the folders that commands read and write."""
+"""The files of a database, such as its write-ahead log, and the disks that hold them."""

@@ -15,10 +15,10 @@ from urllib.parse import quote, urlencode
 
 from bleepstore.access import Authentication, Identity
 from bleepstore.auth.signatures.signers import find_signer, is_current
+from bleepstore.client.hosts import TrustedProxies
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Authenticator, Exchange, Reply, Services
 from bleepstore.http.entrance import new_exchange, read_head
-from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.identifiers import new_request_id
 from bleepstore.metadata.job_records import JobRecord, task_name
 from bleepstore.objects.name_rules import check_bucket_name
