@@ -102,7 +102,7 @@ def test_replace_of_a_folder_names_and_uses_the_newest_backup(sign_in, tmp_path)
         number = re.search(r'name="number" value="(\d+)"', console.get("/backups").text)[1]
         form = {"bucket": "papers", "key": "d/", "number": number}
         question = text_of(console.post("/backups/copy", data=form | {"existing": "ask"}))
-        submit(console, "copy", **form, existing="replace")
+        assert "The older backup 1 " in submit(console, "copy", **form, existing="replace")
         assert [server.read("papers", key) for key in ("d/a", "d/b")] == [b"edited", b"edited"]
     assert f"Replace uses backup {number}." in page
     assert f"differs from backup {number} " in question

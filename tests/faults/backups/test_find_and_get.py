@@ -152,8 +152,41 @@ def test_overwrite_uses_the_newest_backup_and_names_older_ones(served):
         assert served.objects() == edited
         assert older_backups(output) == {1: (1, 2)}
     assert older_backups(served.get("d/a", "--overwrite")) == {1: (0, 1)}
-    summary = served.lines("get", "d/", status=1)[-1]
+    *_, note, summary = served.lines("get", "d/", status=1)
     assert (summary["number"], summary["overwrite_number"]) == (1, 2)
+    assert re.search("newer backup 2 .* --number 2", note["message"])
+
+
+@pytest.mark.ci
+def test_overwrite_with_the_number_of_the_newest_state_names_older_backups(served):
+    for content in (b"1", b"2", b"3"):
+        served.put({"d/a": content})
+        served.back_up()
+    served.delete("d/a")
+    served.back_up()
+    assert older_backups(served.get("d/", "--overwrite", "--number", 3)) == {2: (0, 1), 1: (0, 1)}
+    assert not older_backups(served.get("d/", "--overwrite", "--number", 2))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("old", "new"), [("rep", "rep/x"), ("rep/x", "rep")])
+def test_overwrite_names_the_backup_from_before_a_change_between_key_and_folder(served, old, new):
+    served.put({old: b"old", "rep.txt": b"similar"})
+    served.back_up()
+    served.delete(old, "rep.txt")
+    served.put({new: b"new"})
+    served.back_up()
+    assert older_backups(served.get("rep", "--overwrite")) == {1: (1, 0)}
+    assert not older_backups(served.get("rep/", "--overwrite"))
+
+
+@pytest.mark.ci
+def test_undo_is_not_advised_for_a_key_that_exists(served):
+    served.s3.put_bucket_versioning(Bucket=served.bucket, VersioningConfiguration={"Status": "Enabled"})
+    served.put({"tax": b"old"})
+    served.put({"tax": b"intact"})
+    served.back_up()
+    assert "bleepstore undo" not in served.get("tax", "--to", f"s3://{served.bucket}/copy/")
 
 
 def test_overwrite_names_the_backup_before_a_mass_delete_among_many(served, monkeypatch):

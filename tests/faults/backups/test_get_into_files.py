@@ -2,6 +2,7 @@
 
 import errno
 import os
+import re
 
 import pytest
 from bleepstore.cli.main import main
@@ -10,6 +11,7 @@ from bleepstore.storage.file_names import key_of
 from tests.faults.backups.aging_store import blob_of, change
 from tests.faults.backups.saved_store import FILES
 from tests.faults.backups.test_get_into_store import before_commit, lose, served, server  # noqa: F401 - fixtures
+from tests.support.encryption import key_file
 
 # ruff: noqa: F811 - the imported fixtures
 
@@ -40,6 +42,7 @@ def test_key_becomes_the_named_file_or_a_file_in_the_named_directory(served, her
         assert (summary["restored"], summary["bytes"]) == (1, 70_000)
     names = ("a", "b", "deep/er/c", "new/tax", "existing/tax", "tax")
     assert contents(here) == dict.fromkeys(names, blob_of("tax"))
+    assert {(here / name).stat().st_mode & 0o777 for name in ("deep", "deep/er", "new")} == {0o700}
     assert not served.objects()
     assert "is not a directory" in served.get("d/", "--to", "./a", "--overwrite", status=2)
     served.get("none", "--to", "./none/", status=1)
@@ -79,6 +82,31 @@ def test_different_file_is_replaced_only_with_overwrite(served, here, monkeypatc
     assert contents(here)["new"] == b"mine"
 
 
+def test_folder_comes_from_the_newest_backup_and_older_ones_are_named(served, here):
+    served.put({"d/a": b"old", "d/scratch": b"scratch"})
+    lose(served, "d/scratch")
+    served.put({"d/a": b"new"})
+    served.back_up()
+    output = served.get("d/", "--to", "./")
+    assert contents(here) == {"a": b"new"}
+    assert "1 further key and 1 different key: to use it, give --number 1" in output
+
+
+def test_keys_and_configuration_in_use_are_not_replaced(served, here):
+    folder = served.server.data.parent
+    files = [served.server.configure(), folder / "root.key", key_file(served.server.data.with_suffix(".key"))]
+    served.put({file.name: b"object" for file in files})
+    served.back_up()
+    before = {file: file.read_bytes() for file in (*files, served.key)}
+    (here / "link").symlink_to(served.folder)
+    assert "is in use" in served.get("root.key", "--to", "./link/backup.key", "--overwrite", status=1)
+    assert served.get("", "--to", folder, "--overwrite", status=1).count("is in use") == 3
+    # Without --config, only the records of the server name its files.
+    words = ("backups", "get", served.bucket, served.server.data, served.url, "--key-file", served.key)
+    assert main([*map(str, words), "--to", str(folder), "--overwrite"]) == 1
+    assert {file: file.read_bytes() for file in before} == before
+
+
 def test_full_disk_and_damaged_backup_leave_the_former_file(aging, here, monkeypatch):
     def fail(*_):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -106,7 +134,7 @@ def test_links_stores_and_backups_are_not_written(aging, here):
     for directory in ((aging.data,), ()):
         assert "5 not brought back" in aging.run(*words, aging.folder, *directory, status=1)
     for folder in (aging.data, aging.target):
-        assert "outside" in aging.run(*words, folder / "new", status=2)
+        assert re.search("bleepstore: --to: .* outside", aging.run(*words, folder / "new", status=2))
         assert not (folder / "new").exists()
     assert not contents(here)
 
@@ -131,7 +159,6 @@ def test_damaged_object_of_a_lost_store_comes_from_an_earlier_backup(aging, here
     aging.later(1, status=1)
     database.write_bytes(b"junk" * 4096)
     output = aging.run("backups", "get", "s3://photos/small", aging.data, "--to", "./")
-    assert "chosen without the store" in output
     assert "intact in 1" in output
     assert contents(here) == {"small": FILES["photos/small"]}
 
@@ -143,6 +170,7 @@ def test_bare_name_that_creates_a_bucket_shows_the_form_of_a_path(aging, here):
     output = aging.run(*words, "tax.txt")
     assert "Created the bucket tax.txt" in output
     assert "--to ./tax.txt" in output
+    assert "--to ./tax.txt" in aging.run(*words, "tax.txt")
     assert "./" not in aging.run(*words, "s3://meant")
     for to in ("My_Tax.txt", "~/tax.txt"):
         assert "A local path begins with" in aging.run(*words, to, status=2)

@@ -20,11 +20,16 @@ from bleepstore.objects.file_tree import (
     write_pieces,
 )
 from bleepstore.sqlite.files.private_folder import private_folder
+from bleepstore.storage.disk_files import make_folder
 from bleepstore.storage.file_names import OURS, escape_reason, escaped
 from bleepstore.terminal import CommandFailed
 from bleepstore.user_input.bucket_addresses import Address
 
-from bleepstore_backend_local.backup.target.retrieval.local_paths import check_folder, names_directory
+from bleepstore_backend_local.backup.target.retrieval.local_paths import (
+    check_folder,
+    files_in_use,
+    names_directory,
+)
 from bleepstore_backend_local.backup.target.retrieval.object_copy import CheckedBody, Unreadable
 from bleepstore_backend_local.backup.target.retrieval.point_choice import Choice
 from bleepstore_backend_local.backup.target.retrieval.point_search import PointSearch
@@ -42,6 +47,7 @@ class FileRetrieval(RetrievalRun):
         super().__init__(options, search, choice)
         self._cleanup = contextlib.ExitStack()
         self._checked_folders: set[Path] = set()
+        self._in_use = files_in_use(options, choice.point)
         self._paths: dict[str, Path] = {}
         """The files of the objects that are being written or are damaged, by their keys."""
         self.place = to
@@ -60,13 +66,17 @@ class FileRetrieval(RetrievalRun):
     async def _prepare(self, backup: Services, saved: BucketRecord) -> None:
         self._saved = saved
         root = self._tree.root
-        check_folder(self._options, self._search.files.url, root)
         try:
-            root.mkdir(mode=0o700, parents=True, exist_ok=True)
+            check_folder(self._options, self._search.files.url, root)
+        except CommandFailed as refusal:
+            # A message that begins with a configured path would be attributed to its setting.
+            raise CommandFailed(f"--to: {refusal}") from None
+        try:
+            make_folder(root, durable=False)
             # A rename needs the same file system. This folder is removed even after a signal.
             self._drafts = self._cleanup.enter_context(private_folder(f"{OURS}get-", root))
             self._tree.spelling.probe(f"{self._drafts.name}/probe")
-        except FileExistsError:
+        except (FileExistsError, NotADirectoryError):
             raise CommandFailed(f"{root}: is not a directory: name a different place with --to") from None
         except OSError as error:
             raise CommandFailed(f"{root}: {error.strerror}") from error
@@ -89,6 +99,9 @@ class FileRetrieval(RetrievalRun):
             existing = _regular_file(path)
             if existing is not None and await self._is_same(backup, row, path, existing):
                 self.unchanged += 1
+            elif existing is not None and (existing.st_dev, existing.st_ino) in self._in_use:
+                purpose = self._in_use[existing.st_dev, existing.st_ino]
+                self._fail("refused", row, f"{path}: is in use ({purpose}): name a different place with --to")
             elif existing is not None and not self._options.overwrite:
                 self._fail_as_existing(row, f"{path} exists with different content")
             else:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from functools import partial
@@ -31,7 +30,6 @@ from bleepstore_backend_local.backup.target.retrieval.retrieval_report import Re
 from bleepstore_backend_local.backup.target.retrieval.retrieval_run import RetrievalRun
 from bleepstore_backend_local.backup.target.retrieval.store_retrieval import StoreRetrieval
 from bleepstore_backend_local.backup.target.termination import cancelled_by_sigterm, ended_by_sigterm
-from bleepstore_backend_local.backup.target.upkeep.target_arguments import directory_of
 
 _NOTHING = {"number": None, "overwrite_number": None, "restored": 0, "bytes": 0, "unchanged": 0, "failed": 0}
 
@@ -67,19 +65,12 @@ async def _get_files(options: Namespace, wanted: Address, to: Path) -> int:
     if reason := system.not_on_windows("--to with a local path", remedy):
         raise CommandFailed(reason)
     report = RetrievalReport(options)
-    async with contextlib.AsyncExitStack() as stack:
-        try:
-            store = await stack.enter_async_context(options.open_store(shared=True))
-        except CommandFailed as error:
-            # The store only helps to choose the point, and files are needed most after it was lost.
-            store = None
-            directory = directory_of(options)
-            if directory is not None and await asyncio.to_thread(os.path.lexists, directory):
-                report.note(f"The backup is chosen without the store, which cannot be opened: {error}")
-        else:
+    # The store is needed only for the spelling of the key, and files are needed most after it was lost.
+    with contextlib.suppress(CommandFailed):
+        async with options.open_store(shared=True) as store:
             wanted = _as_stored(store, wanted)
-        async with opened_search(options, report) as search:
-            return await _retrieve(options, search, store, wanted, partial(FileRetrieval, to=to))
+    async with opened_search(options, report) as search:
+        return await _retrieve(options, search, None, wanted, partial(FileRetrieval, to=to))
 
 
 async def _get(options: Namespace, wanted: Address, to: Address | None) -> int:
@@ -124,6 +115,7 @@ async def _retrieve(
     wanted: Address,
     make_run: Callable[[Namespace, PointSearch, Choice], RetrievalRun],
 ) -> int:
+    """``store`` is ``None`` for a local destination."""
     report = search.report
     choosing = PointChoice(search, store, wanted, overwrite=options.overwrite)
     if (choice := await choosing.choose()) is None:
@@ -147,11 +139,17 @@ async def _retrieve(
     retrieval = make_run(options, search, choice)
     await retrieval.run()
     older = [point for point in search.points if point.number < number]
-    if older and options.overwrite:
-        await note_older_points(options, search, choice, older)
+    is_local_folder = store is None and choice.is_folder
+    if options.overwrite or (older and is_local_folder):
+        await note_older_points(options, search, choice, wanted)
     elif older and (choice.is_folder or not retrieval.restored):
         more = "more keys" if choice.is_folder else "other states"
         report.note(f"Earlier backups may have {more}: {find_command(options, choice.source)} lists them.")
+    newest = choice.overwrite_number
+    if newest != number:
+        report.note(
+            f"The newer backup {newest} also has {folder_of(wanted)}: to use it, give --number {newest}"
+        )
     results = [
         f"{counted(retrieval.restored, 'object')} ({format_bytes(retrieval.restored_bytes)}) brought back"
     ]

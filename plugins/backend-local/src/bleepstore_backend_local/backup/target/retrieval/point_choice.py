@@ -41,7 +41,8 @@ class PointChoice:
     """A key or a folder comes from the newest point that has it.
 
     Without ``overwrite``, a folder comes from the newest point with a key that the store lacks, if one
-    exists. That point can have outdated states of the other keys, so it must not replace them.
+    exists. That point can have outdated states of the other keys, so it must not replace them. A local
+    destination would get all these states, so it has no ``store``.
     """
 
     def __init__(

@@ -22,7 +22,7 @@ from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.folder import failures
 from bleepstore_backend_local.backup.target.choosing import chosen_point
-from bleepstore_backend_local.backup.target.files import FILE_FAULTS, TargetFiles
+from bleepstore_backend_local.backup.target.files import FILE_FAULTS, Listed, TargetFiles
 from bleepstore_backend_local.backup.target.opening import opened_target
 from bleepstore_backend_local.backup.target.points import Point, listed_points
 from bleepstore_backend_local.backup.target.retrieval.retrieval_report import RetrievalReport
@@ -61,16 +61,20 @@ class PointSearch:
         if options.at is not None or options.number is not None or not listed:
             self.points = [await chosen_point(self.files, options)]
         else:
-            catalog = await Catalog.of(self.files, listed)
-            await check_key(self.files, catalog)
-            self.points = catalog.points[::-1]
-            self.unreadable = {number: str(fault) for number, fault in catalog.unreadable.items()}
+            await self.use_points(listed)
         self.report.total = len(self.points)
         size = sum({point.base: point.base_size for point in self.points}.values())
         size += sum(listed[point.number].size for point in self.points if point.number in listed)
         if size >= LARGE_DOWNLOAD:
             backups = counted(len(self.points), "backup")
             self.report.note(f"The search of {backups} downloads up to {format_bytes(size)}.")
+
+    async def use_points(self, listed: Mapping[int, Listed]) -> None:
+        """Make the search cover all these points."""
+        catalog = await Catalog.of(self.files, listed)
+        await check_key(self.files, catalog)
+        self.points = catalog.points[::-1]
+        self.unreadable = {number: str(fault) for number, fault in catalog.unreadable.items()}
 
     async def walk(self, points: Iterable[Point]) -> AsyncIterator[Point]:
         """Yield each point while the working copy has it. The others are added to ``unreadable``."""

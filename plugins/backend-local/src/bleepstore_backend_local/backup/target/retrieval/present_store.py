@@ -21,9 +21,8 @@ from bleepstore.user_input.bucket_addresses import Address
 from bleepstore_backend_local.backup.target.retrieval.point_search import WANTED, key_range
 from bleepstore_backend_local.backup.target.retrieval.retrieval_report import RetrievalReport
 
-_PRESENT = "SELECT 1 FROM current p WHERE p.bucket_id = b.id AND p.key = c.key"
-_IS_GONE = f"NOT EXISTS ({_PRESENT} AND (c.key != :first OR p.etag = c.etag))"
-"""The key was deleted, or it is the one that the user has named and was replaced."""
+_IS_GONE = "NOT EXISTS (SELECT 1 FROM current p WHERE p.bucket_id = b.id AND p.key = c.key)"
+"""The key was deleted. A key that exists may be intact, and undo would revert it."""
 _OLDER_VERSION = f"""SELECT c.key, c.since FROM buckets b JOIN history c ON c.bucket_id = b.id
     WHERE {WANTED} AND NOT c.marker AND c.since AND {_IS_GONE} ORDER BY c.key, c.seq DESC LIMIT 1"""  # noqa: S608 - constants
 _IN_SNAPSHOT = f"""SELECT c.key, s.name FROM buckets b CROSS JOIN buckets s CROSS JOIN current c

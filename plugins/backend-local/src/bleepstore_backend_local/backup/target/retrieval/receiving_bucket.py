@@ -38,11 +38,11 @@ async def receiving_bucket(
             f"Created the bucket {name} for its owner. It is private, and has the encryption of the backup's "
             "bucket, but not its policy, versioning, object lock, quota or rules."
         )
-        if to is not None and not to.text.startswith(SCHEME):
-            path = shlex.quote(f"./{to.text}")
-            report.note(
-                f"--to {shlex.quote(to.text)} names a bucket. For a local file or folder, write --to {path}"
-            )
+    if to is not None and not to.text.startswith(SCHEME):
+        path = shlex.quote(f"./{to.text}")
+        report.note(
+            f"--to {shlex.quote(to.text)} names a bucket. For a local file or folder, write --to {path}"
+        )
     if bucket.owner != saved.owner:
         raise CommandFailed(
             f"the bucket {name} has another owner than {saved.name} had in the backup, so nothing was "
