@@ -6,12 +6,15 @@ import shlex
 
 import pytest
 from bleepstore.app import create_app
+from bleepstore.cli.main import main
+from bleepstore.config.recorded_exclusions import exclusion_lines
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, Settings, StorageSettings
 from bleepstore_backend_files.settings import FilesSettings
 
 from tests.modes.folders.folder_server import share_of, write
 from tests.support.commands import run, run_command
+from tests.support.encryption import key_file
 from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
@@ -75,6 +78,16 @@ def test_entries_that_miss_their_aim_cause_warnings(server):
     assert "'!typo' lifts nothing" in warnings(server)
     assert "'!.s*' also lifts" in warnings(server)
     wait_for(lambda: "`--exclude=a --exclude=public.txt`" in warnings(server))
+    assert "`'--exclude=!a,public.txt'`" in warnings(server)
+
+
+def test_banner_quotes_an_entry_with_a_comma():
+    assert exclusion_lines(["pub, sub", "a,b", "venv"])[0].endswith(" 'pub, sub', 'a,b', venv")
+
+
+def test_name_with_a_leading_exclamation_mark_can_be_excluded(tmp_path):
+    settings = FilesSettings(path=tmp_path, exclude=(r"[\!]imp",))
+    assert [*filter(settings.is_excluded, ("!imp", "imp", "limp"))] == ["!imp"]
 
 
 def test_commands_add_names_and_lift_none(server, tmp_path):
@@ -96,8 +109,29 @@ def test_restore_keeps_the_names_of_the_backup_and_of_the_directory(server, tmp_
     server.stop()
     for path in server.data.glob("metadata.db*"):
         path.rename(tmp_path / path.name)
-    run_command("restore", server.data, tmp_path / "backup")
+    assert "excluded after" not in run("restore", server.data, tmp_path / "backup")
     assert start(server) == []
+
+
+def test_restore_and_start_without_a_record_warn_of_forgotten_names(server, tmp_path):
+    start(server, "private")
+    server.stop()
+    at_url = ((tmp_path / "target").as_uri(), "--key-file", key_file(tmp_path / "backup.key"))
+    for name, backup in (("from-folder", (tmp_path / "backup",)), ("from-url", at_url)):
+        run("backup", server.data, *backup)
+        assert "excluded after this backup" in run("restore", tmp_path / name, *backup)
+    (server.data / "served-folders.json").unlink()
+    assert "excluded names are forgotten" in run(*server.arguments, status=2)
+
+
+def test_config_check_says_that_its_search_is_incomplete(server, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("bleepstore.config.named_files.SEARCH_TIMEOUT", -1)
+    storage = {"backend": "files", "files": {"path": str(share_of(server)), "exclude": ["PRIVATE"]}}
+    auth = {"access_key": "checked", "secret_key": "the-secret-of-the-check"}
+    config = write(tmp_path / "checked.yaml", json.dumps({"storage": storage, "auth": auth}).encode())
+    config.chmod(0o600)
+    assert main(["config", "check", str(config), "--strict"]) == 0
+    assert "was not checked" in capsys.readouterr().out
 
 
 def test_config_check_uses_the_record_and_warns_as_a_start_does(server):

@@ -51,7 +51,7 @@ def _check(options: Namespace) -> None:
     from bleepstore.cli.launcher import Sources, check_exposed_files
     from bleepstore.cli.start_checks import check_configuration
     from bleepstore.config.data_directory import database_path, is_located
-    from bleepstore.config.named_files import check_files, check_folder, exclusion_warnings
+    from bleepstore.config.named_files import check_exclusions, check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
     from bleepstore.keys.backup_key import configured_target
 
@@ -70,7 +70,11 @@ def _check(options: Namespace) -> None:
         warnings += map(loaded.with_source, backup_warnings(loaded.settings))
         warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)
         folder_warnings = check_folder(loaded.settings)
-        warnings += map(loaded.with_source, folder_warnings or exclusion_warnings(loaded.settings))
+        warnings += map(loaded.with_source, folder_warnings)
+        notes: list[str] = []
+        if not folder_warnings:
+            exclusion_warnings, notes = check_exclusions(loaded.settings)
+            warnings += map(loaded.with_source, exclusion_warnings)
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
         if plugins.problems:
@@ -81,6 +85,7 @@ def _check(options: Namespace) -> None:
     print_outcome(
         {"file": loaded.path and str(loaded.path), "warnings": warnings},
         *(f"warning: {warning}" for warning in warnings),
+        *(f"note: {note}" for note in notes),
         *([] if has_failed else [f"{name}: ok"]),
         as_json=options.json,
     )

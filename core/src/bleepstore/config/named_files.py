@@ -102,16 +102,24 @@ def check_folder(settings: Settings) -> list[str]:
     return []
 
 
-def exclusion_warnings(settings: Settings) -> list[str]:
-    """The warnings of a start about ``storage.files.exclude``."""
+def check_exclusions(settings: Settings) -> tuple[list[str], list[str]]:
+    """The warnings of a start about ``storage.files.exclude``, and notes that do not fail ``--strict``."""
     section = settings.sections.get(f"storage.{FILES}")
     if section is None or settings.storage.backend != FILES:
-        return []
-    warnings: list[str] = section.near_misses(SEARCH_TIMEOUT)
+        return [], []
+    warnings: list[str] = []
+    notes: list[str] = []
+    try:
+        warnings += section.near_misses(SEARCH_TIMEOUT)
+    except TimeoutError:
+        notes.append(
+            f"storage.{FILES}.exclude: the spelling of the names was not checked, because the search of the "
+            f"folder takes more than {SEARCH_TIMEOUT:g} s. The server checks it after each start: see its log"
+        )
     database = database_path(settings)
     if is_located(settings) and database is not None:
         warnings += lift_warnings(settings, database.parent)
-    return warnings
+    return warnings, notes
 
 
 def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:

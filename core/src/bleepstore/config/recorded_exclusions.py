@@ -80,7 +80,8 @@ def exclusion_lines(entries: Sequence[str]) -> list[str]:
     """The lines of the banner."""
     if not entries:
         return []
-    lines = [f"  excluded    {printable(', '.join(entries))}"]
+    shown = [repr(entry) if "," in entry or " " in entry else entry for entry in entries]
+    lines = [f"  excluded    {printable(', '.join(shown))}"]
     if names := _names(entries):
         lift = printable(shlex.quote(LIFT + names[-1]))  # inherited names come last
         lines.append(f"              later starts keep these names; to serve one again, use --exclude {lift}")

@@ -154,7 +154,9 @@ def _check_is_new(database: Path) -> None:
     ):
         raise ConfigError(
             f"{directory}: holds a store that does not serve a folder: name a new data directory. If it did, "
-            f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}"
+            f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}. Its excluded "
+            "names are forgotten: give each --exclude again, or those files are served, and lifecycle rules "
+            "can delete them"
         )
 
 

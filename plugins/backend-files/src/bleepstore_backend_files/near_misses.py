@@ -71,7 +71,11 @@ class _Entry:
             cause = "commas and spaces are part of the name"
             names = [self.corrections.get(piece, piece) for piece in self._pieces]
         options = shlex.join(f"--exclude={name}" for name in names)
-        text = f"{self._text!r} matches nothing, because {cause}: to exclude {self._example}, use `{options}`"
+        lift = shlex.quote(f"--exclude={LIFT}{self._text}")
+        text = (
+            f"{self._text!r} matches nothing, because {cause}: to exclude {self._example}, use `{options}` "
+            f"instead. If a start has recorded the wrong entry, add `{lift}` once to drop it"
+        )
         return f"storage.files.exclude: {printable(readable(text))}"
 
 

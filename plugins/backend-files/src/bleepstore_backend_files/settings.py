@@ -50,9 +50,11 @@ class FilesSettings(FolderSettings):
         return lift_warning(entry, self.exclude, was_recorded=was_recorded)
 
     def near_misses(self, seconds: float) -> list[str]:
-        """Warnings about misspelled names, for ``config check``. Empty if the search takes longer."""
+        """Warnings about misspelled names, for ``config check``. Raises TimeoutError after ``seconds``."""
         from bleepstore_backend_files.near_misses import NearMisses
         from bleepstore_backend_files.root import Root
 
         search = NearMisses(Root(self.path.absolute(), self.as_bucket, self.exclude))
-        return search.warnings() if search.advance(seconds) else []
+        if not search.advance(seconds):
+            raise TimeoutError
+        return search.warnings()

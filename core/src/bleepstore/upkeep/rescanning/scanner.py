@@ -47,7 +47,7 @@ NOT_MOUNTED = "The folder of this bucket is not mounted."
 UNREADABLE = "The server cannot read the folder of this bucket."
 EXCLUDED = (
     "the store has objects at excluded names, and hides them: %s. Their files, tags and ACLs are kept. To "
-    "serve a name again, put !NAME instead of NAME in storage.files.exclude"
+    "serve a name again, replace it with '!NAME', including the quotes, in --exclude or storage.files.exclude"
 )
 
 log = logging.getLogger("bleepstore.scan")

@@ -70,6 +70,10 @@ SESSIONS_ENDED = "All sessions have ended: clients must request new temporary cr
 NOT_OF_GATEWAY = "is not the backup of a gateway: restore it with storage.backend: local"
 NOT_VERIFIED = "--verify has checked no objects, because this backup has only metadata."
 NOT_READ = "Without --verify, the content of the files was not checked. To check it: `bleepstore scrub`"
+UNKNOWN_EXCLUSIONS = (
+    "warning: the new store does not know the names that were excluded after this backup. Add an --exclude "
+    "for each at its first start, or those files are served, and lifecycle rules can delete them."
+)
 SHOWN = 20
 """Maximum number of users in the output."""
 
@@ -189,6 +193,12 @@ class NewStore:
         lines = [*await acting_rules(database, shared), *await due_rules(database, self.settings.lifecycle)]
         return [*map(self.complete, lines)]
 
+    def exclusion_lines(self) -> list[str]:
+        """Call it before the record is restored. An existing record has the present names. Raises OSError."""
+        if self.serves_folder and record_text(self.directory).strip() in ("", "{}"):
+            return [UNKNOWN_EXCLUSIONS]
+        return []
+
     def access_lines(self, database: Path) -> list[str]:
         """A trial has no clients to keep out, and the printed commands could reach its original."""
         return [] if self.is_trial else [*map(self.complete, access_lines(database))]
@@ -243,6 +253,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
     with contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True):
         await asyncio.to_thread(_check_backup, folder, for_gateway=objects is None)
         notes, rules = read_notes(folder), await new.rule_lines(backup)
+        exclusions = new.exclusion_lines()
         async with new.locked(store_id(backup)):
             remove_store(new.database, objects)
             if record := record_text(folder):
@@ -268,6 +279,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
             ),
             *map(new.complete, (*keys.lines, *unused.lines())),
             *([states_line(states)] if states else ()),
+            *exclusions,
             *new.start_lines(),
             *new.rescan_lines(),
             *await asyncio.to_thread(key_reminders, backup),

@@ -85,6 +85,7 @@ class Restore:
             saved = await self._download_database()
             await self._check_intact(saved)
             rules = await new.rule_lines(saved)
+            exclusions = new.exclusion_lines()
             remove_store(new.database, new.objects)
             if new.serves_folder:
                 write_record(new.directory, point.folder_record)
@@ -102,7 +103,7 @@ class Restore:
         await self._damage.record(open_store, [self._files.url, "--key-file", key_file])
         is_intact = not (self._damage.blobs or data_keys.faulty)
         warnings = [*map(new.complete, data_keys.lines), *reminders]
-        await self._print(warnings, [*advice, *rules], is_intact=is_intact)
+        await self._print(warnings, [*advice, *rules, *exclusions], is_intact=is_intact)
         return DONE if is_intact else FOUND
 
     def _check_fits(self) -> None:
