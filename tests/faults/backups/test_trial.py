@@ -247,7 +247,7 @@ def test_trial_refuses_a_cluster_and_the_objects_of_its_original(new_server, tmp
     trial.stop()
     assert state_of(objects) == before
 
-    trial.settings = {"metadata": {"engine": "raft"}, "cluster": {"bind_addr": "127.0.0.1:0"}}
+    trial.settings = {"metadata": {"engine": "raft"}, "cluster": {"bind_addr": "127.0.0.1:9001"}}
     assert "joins no cluster" in trial.run("serve", then=["--port", "0"], status=2)
     shutil.move(original.data / "metadata.db", tmp_path)
     assert "real store" in original.run("restore", then=[*backup, "--trial"], status=2)

@@ -78,7 +78,7 @@ def check(data: bytes) -> None:
     ]
     x = exchange("GET", "/b", [(n, v) for n, v in fields if is_header(n, v)])
     x.services = SimpleNamespace(  # type: ignore[assignment]
-        metadata=bucket, settings=Settings(), new_id=lambda: "0" * 32, clock=lambda: NOW
+        metadata=bucket, settings=Settings(), new_id=lambda: "0" * 32, clock=lambda: NOW, dialect=None
     )
     # Who may put rules is not asked here.
     x.operation = SimpleNamespace(name="PutBucketCors", loads=Load.NOTHING, per_key=True)  # type: ignore[assignment]
