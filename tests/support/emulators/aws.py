@@ -108,6 +108,8 @@ def minio(
         command.append(f"--certs-dir={directory}/certs")
     environ = {**keys, "MINIO_BROWSER": "off", **(environ or {})}
     with running(command, directory, port, environ, tls and tls.ca) as endpoint:
+        if tls is None:
+            wait_for(lambda: _answers_admin_calls(endpoint), "MinIO's admin API")
         yield endpoint
 
 
@@ -184,6 +186,13 @@ def running(
 
 def _environment() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+
+
+def _answers_admin_calls(endpoint: Endpoint) -> bool:
+    """MinIO creates buckets before it has loaded its users and policies."""
+    from tests.support.minio_admin import admin_error, minio_admin
+
+    return "NotInitialized" not in admin_error(minio_admin(endpoint.url).policy_list)
 
 
 def _makes_bucket(client: Any) -> bool:
