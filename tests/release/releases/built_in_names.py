@@ -128,6 +128,12 @@ def _names_of_kernel() -> Iterator[tuple[str, str]]:
         for key in fields(settings.TargetSettings):
             if not key.metadata.get("internal"):
                 yield "setting of all targets", key.name
+    with suppress(ImportError):  # the first releases lack this list
+        from bleepstore.auth.policies.action_names import NAMES
+
+        # Some actions belong to no call. ChangeAnyJob is older than the hook for admin calls.
+        for action in set(NAMES["bleepstore"].values()) - {"ChangeAnyJob"}:
+            yield "admin call", action
     if find_spec("bleepstore.pytest_plugin"):
         from bleepstore import pytest_plugin
 

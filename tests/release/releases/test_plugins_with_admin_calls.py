@@ -33,6 +33,7 @@ CALLS = {
     "ListSnapshots": "/shop/list",
     "TestAlerts": "/shop/alerts",
     "createsnapshot": "/shop/create",
+    "TraceRequests": "/shop/trace",
     "ShopFork": "/buckets/{name}/forks/{id}",
     "ShopVersion": "/buckets/{name}/{kind}/v1",
 }
@@ -89,13 +90,14 @@ def test_plugin_answers_its_paths_and_a_built_in_call_with_its_name_stays(server
     ("name", "method", "path", "headers"),
     [
         ("ListSnapshots", "GET", f"{API}/buckets/photos/snapshots", {}),
+        ("TraceRequests", "GET", f"{API}/requests?details=1", {}),
         ("TestAlerts", "POST", f"{API}/alerts/test", {}),
         ("createsnapshot", "POST", f"{API}/buckets/photos/snapshots", {}),
         ("createsnapshot", "PUT", "/photos", {"x-tigris-snapshot": "true"}),
     ],
 )
 def test_right_for_the_call_of_the_plugin_does_not_open_the_built_in_one(server, name, method, path, headers):
-    narrow = user(server, f"narrow-{name}-{method}", "s3:*", f"bleepstore:{name}")
+    narrow = user(server, f"narrow-{name}-{method}", "s3:*", "bleepstore:ListRequests", f"bleepstore:{name}")
     assert send(server, "GET", API + CALLS[name], narrow).json() == SHOP
     assert send(server, method, path, narrow, headers).status_code == 403
     wide = user(server, f"wide-{name}-{method}", "s3:*", "bleepstore:*")

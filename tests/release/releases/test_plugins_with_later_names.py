@@ -245,6 +245,15 @@ def test_plugin_keeps_its_admin_calls(release, install):
     assert [call for call in chosen.calls if call.name in names] == own
 
 
+@pytest.mark.parametrize("release", WITH_HOOKS_OF_0_4)
+def test_plugin_keeps_the_actions_that_are_not_names_of_built_in_calls(release, install):
+    names = set(later_names(release, "admin call")) - {call.name for call in built_in("admin_calls")}
+    own = [CallSpec(name=name, method="GET", path=f"/shop/{name}", handler=answer) for name in names]
+    manager = install(release, admin_calls=own).manager
+    chosen = choose_calls(manager, Hooks(manager).by_plugin("admin_calls", CallSpec))
+    assert chosen.shared_actions == {f"bleepstore:{name}".lower() for name in names}
+
+
 async def test_plugin_keeps_its_routes(release, install, tmp_path):
     # No release has allowed routes below /minio/admin/ without having its own route there.
     later = [path for path in later_names(release, "route") if not path.startswith("/minio/admin/")]

@@ -16,6 +16,7 @@ from typing import Any
 
 from bleepstore.access import Decision
 from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Processes
+from bleepstore.admin.shared_actions import shared_action_refusal
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
 from bleepstore.exchange import Access
@@ -101,7 +102,9 @@ async def can_trace(call: Call) -> bool:
     access = Access(
         identity=call.identity, permission=replace(x.operation.permission, action=TRACE), exchange=x
     )
-    return await decide_by_policies(access, "*") is Decision.ALLOW
+    if await decide_by_policies(access, "*") is not Decision.ALLOW:
+        return False
+    return await shared_action_refusal(access) is None
 
 
 def _add_details(processes: Processes, requests: Sequence[Json]) -> None:

@@ -15,6 +15,8 @@ from bleepstore.auth.policies.actions import OWN_SERVICE
 from bleepstore.exchange import Access
 
 KIND = "admin call"
+ACTIONS_WITHOUT_CALL = ("TraceRequests",)
+"""A handler checks these itself, and must also ask ``shared_action_refusal``."""
 
 
 class ChosenCalls(NamedTuple):
@@ -56,16 +58,23 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
                 )
             if _has_action_for_itself(manager, plugin, other, _action(spec)):
                 shared.add(_action(spec).lower())
-                notices.append(
-                    f"plugin {plugin} also has the action {_action(spec)}, so users need "
-                    f"{OWN_SERVICE}* for the built-in one"
-                )
+                notices.append(_shared_action_notice(plugin, _action(spec)))
         if not is_replaced:
             is_newer = any(manager.predates(plugin, KIND, spec.name) for plugin, _ in foreign)
             (newer if is_newer else older).append(_guarded(spec) if _action(spec).lower() in shared else spec)
+    for name in ACTIONS_WITHOUT_CALL:
+        action = OWN_SERVICE + name
+        for plugin, other in foreign:
+            if _action(other).lower() == action.lower() and manager.predates(plugin, KIND, name):
+                shared.add(action.lower())
+                notices.append(_shared_action_notice(plugin, action))
     # The first call that matches a request answers it, and a name in braces matches each built-in word.
     calls = [*older, *(spec for _, spec in foreign), *newer]
     return ChosenCalls(calls, frozenset(shared), [*dict.fromkeys(notices)])
+
+
+def _shared_action_notice(plugin: str, action: str) -> str:
+    return f"plugin {plugin} also has the action {action}, so users need {OWN_SERVICE}* for the built-in one"
 
 
 def _check(specs: Sequence[tuple[str, CallSpec]]) -> None:

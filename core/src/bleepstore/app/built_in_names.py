@@ -89,7 +89,7 @@ ADDED: dict[Version, dict[str, str]] = {
         "action of backups": "find get",
         "admin call": """
             CancelBackupFiles CheckMoveFiles ConfirmClock CopyFromBackup GetBackupFiles GetBackupRun
-            ListBackups RemoveEmptyFolders SearchBackups StartBackup
+            ListBackups RemoveEmptyFolders SearchBackups StartBackup TraceRequests
         """,
         "operation": "GetBucketDefaultStorageClass GetPart PutBucketDefaultStorageClass",
     },
