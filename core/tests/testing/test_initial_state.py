@@ -245,7 +245,7 @@ WITHOUT_RESET = {
     "testing.initial_state resets it": "ActiveFaults BackgroundRunner FailingWork Processes RequestLog",
     "it comes from the settings and the plugins": (
         "AlertTest BackupTask Cleanup ControlRows DueWork Endpoints LocalBackend NewSinks OperationTable "
-        "Pipeline RegionalEndpoints RehearsalHooks RemoteTarget RuleReader Services "
+        "FilesBackend Pipeline RegionalEndpoints RehearsalHooks RemoteTarget RuleReader Services "
         "SharedMemory SnapshotApi Targets TokenWatch"
     ),
     "it depends on iam_seq, or on ids of buckets, which are not used again": (
