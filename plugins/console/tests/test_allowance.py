@@ -226,7 +226,7 @@ async def test_page_ends_when_the_browser_leaves_and_counts_until_its_call_has_e
     headers = [(b"host", b"127.0.0.1:9001"), (b"cookie", cookie)]
     scope = {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": headers}
     with monkeypatch.context() as patch:
-        patch.setattr(scene.console._application.state.server, "_application", slow_server)
+        patch.setattr(scene.console._application._application.state.server, "_application", slow_server)
         request = asyncio.create_task(scene.console(scope, receive, send))
         await asyncio.wait_for(answered.wait(), PATIENCE)
     during = await scene.ada.get("/")

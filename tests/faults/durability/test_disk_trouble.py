@@ -376,7 +376,7 @@ def test_blobs_that_went_away_come_back(store: Store) -> None:
     objects = store.data / "objects"
     away = objects.rename(objects.with_name("away"))
     assert refusal(store.put("large", LARGE + 1)) == FAILED
-    assert refusal(store.get("large")) == FAILED
+    assert refusal(store.get("large")) == BUSY  # a missing disk does not prove a loss
     assert store.put("small", SMALL + 1).status == 200
     assert store.get("small").status == 200
     away.rename(objects)

@@ -146,6 +146,11 @@ def test_folder_is_served_at_its_new_place_and_an_excluded_object_keeps_its_meta
     assert (stores.folder / "Pictures/again.jpg").read_bytes() == body("upload.jpg", FILE_SIZE)
     run("rescan", stores.folder / "state", "--verify")
 
+    # A recorded name stays excluded until the configuration lifts it.
+    configuration = stores.folder / "whole-folder.yaml"
+    settings = json.loads(configuration.read_text())
+    settings["storage"]["files"]["exclude"] = ["!private"]
+    configuration.write_text(json.dumps(settings))
     with stores.serving("state", "whole-folder.yaml") as server:
         tags = server.s3.get_object_tagging(Bucket="pictures", Key="private/diary.txt")["TagSet"]
         assert tags == [{"Key": "from", "Value": "s3"}]
