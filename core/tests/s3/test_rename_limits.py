@@ -51,3 +51,15 @@ async def test_source_that_changes_during_the_rename_is_authorized_again(
 
     monkeypatch.setattr(rename_source, "authorize_rename", authorize_then_change)
     assert (await rename(house, "a", "b"), authorized) == (200, [False, True])
+
+
+async def test_source_that_appears_after_the_search_is_not_in_another_bucket(house, monkeypatch):
+    reject = rename_source._reject_other_sources
+
+    async def upload_then_reject(*arguments):
+        await house.put("/bucket/a", b"a")
+        await reject(*arguments)
+
+    monkeypatch.setattr(rename_source, "_reject_other_sources", upload_then_reject)
+    assert await rename(house, "/bucket/a", "b") == 404
+    assert (await house.send("GET", "/bucket/a")).body == b"a"

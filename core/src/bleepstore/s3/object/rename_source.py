@@ -78,6 +78,8 @@ async def _reject_other_sources(x: Exchange, texts: list[str]) -> None:
         raise invalid_argument(message, SOURCE_HEADER, texts[0])
     for text in dict.fromkeys(texts):
         name, _, key = text.removeprefix("/").partition("/")
+        if name == x.loaded_bucket.name:
+            continue  # the caller has searched this bucket, but the key may have been created since
         other, record = await x.services.metadata.object(name, key)
         if record is not None and await may(x, READ_OBJECT, key, record, bucket=other):
             message = f"The source is in the bucket {name}, but objects can only be renamed within a bucket. "
