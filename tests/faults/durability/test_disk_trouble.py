@@ -159,7 +159,14 @@ def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faul
 def test_full_disk_refuses_writes_and_allows_reads_and_deletes(store: Store, faults: DiskFaults) -> None:
     """Unlike the tests with real disks, it needs no root."""
     with faults.failing(writes=UNTIL_RELIEVED, makes=errno.ENOSPC):
-        assert [refusal(store.put("new", size)) for size in (LARGE, SMALL)] == [FULL, FULL]
+        assert refusal(store.put("new", LARGE)) == FULL
+        answer = store.put("new", SMALL)
+        if answer.status == 200:
+            # A checkpoint deleted the reserve during this write, which therefore had space.
+            # The next write must be refused, and `end` checks that this one was kept.
+            assert not (store.data / "metadata.db-reserve").exists()
+            answer = store.put("next", SMALL)
+        assert refusal(answer) == FULL
         for key in ("large", "small"):
             assert [step(key).status for step in (store.get, store.delete, store.get)] == [200, 204, 404]
         assert refusal(store.put("new", SMALL)) == FULL
