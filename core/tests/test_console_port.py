@@ -13,7 +13,7 @@ from urllib.request import urlopen
 import pytest
 from bleepstore import testing
 
-from tests.support.ports import free_port
+from tests.support.ports import default_console_port, free_port
 
 pytestmark = pytest.mark.ci
 
@@ -133,11 +133,12 @@ def test_taken_configured_port_causes_one_warning_and_the_server_runs(start):
 
 def test_taken_default_port_is_named_only_in_the_banner(start):
     """Many test suites start several servers at once."""
-    with contextlib.ExitStack() as stack:
-        with contextlib.suppress(OSError):  # another program has it
-            stack.enter_context(socket.create_server(("127.0.0.1", 9001)))
-        server = start(port=free_port(), environ={"MINIO_CONSOLE_ADDRESS": ""})
-        assert console_in(server.out).startswith("127.0.0.1:9001: is already in use by another program")
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        server = start(
+            port=free_port(), environ={"MINIO_CONSOLE_ADDRESS": ""}, prelude=default_console_port(port)
+        )
+        assert console_in(server.out).startswith(f"127.0.0.1:{port}: is already in use by another program")
         assert server.complaints == ""
         assert server.end() == 0
 

@@ -38,3 +38,8 @@ def free_port() -> int:
         with suppress(OSError), socket.create_server(("127.0.0.1", port)):
             return port
     raise RuntimeError("all ports are taken")
+
+
+def default_console_port(port: int) -> str:
+    """A server's prelude that changes this default. Other programs can take or free 9001 at any time."""
+    return f"from bleepstore.config import console_address\nconsole_address.DEFAULT_PORT = {port}\n"

@@ -4,15 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.ports import free_port
+from tests.support.ports import default_console_port, free_port
 from tests.support.server import ServerProcess
 
 pytestmark = pytest.mark.system
-PRELUDE = """
-from bleepstore.config import console_address
-console_address.DEFAULT_PORT = {port}
-"""
-"""Moves the default port, because a test must not take port 9001."""
 
 
 @pytest.mark.parametrize(("offset", "workers"), [(0, 2), pytest.param(1, 1, marks=pytest.mark.full)])
@@ -23,7 +18,7 @@ def test_node_gets_the_default_port_of_the_console(tmp_path, offset, workers):
         workers=workers,
         settings={"metadata": {"engine": "raft"}, "cluster": {"bind_addr": f"127.0.0.1:{port}"}},
         environ={"MINIO_CONSOLE_ADDRESS": ""},  # other tests give the console a free port
-        prelude=PRELUDE.format(port=port + offset),
+        prelude=default_console_port(port + offset),
         next_port=free_port(),  # with port 0, the console also takes a free port
     )
     try:
