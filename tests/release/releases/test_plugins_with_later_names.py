@@ -254,6 +254,13 @@ def test_plugin_keeps_the_actions_that_are_not_names_of_built_in_calls(release, 
     assert chosen.shared_actions == {f"bleepstore:{name}".lower() for name in names}
 
 
+def test_call_of_a_plugin_for_release_0_6_does_not_share_the_right_to_trace(install):
+    own = CallSpec(name="TraceRequests", method="GET", path="/shop/trace", handler=answer)
+    manager = install("8492c8f", admin_calls=[own]).manager
+    chosen = choose_calls(manager, Hooks(manager).by_plugin("admin_calls", CallSpec))
+    assert chosen.shared_actions == {"bleepstore:tracerequests"}
+
+
 async def test_plugin_keeps_its_routes(release, install, tmp_path):
     # No release has allowed routes below /minio/admin/ without having its own route there.
     later = [path for path in later_names(release, "route") if not path.startswith("/minio/admin/")]

@@ -65,7 +65,7 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
     for name in ACTIONS_WITHOUT_CALL:
         action = OWN_SERVICE + name
         for plugin, other in foreign:
-            if _action(other).lower() == action.lower() and manager.predates(plugin, KIND, name):
+            if _has_action_for_itself(manager, plugin, other, action):
                 shared.add(action.lower())
                 notices.append(_shared_action_notice(plugin, action))
     # The first call that matches a request answers it, and a name in braces matches each built-in word.

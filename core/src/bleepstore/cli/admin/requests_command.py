@@ -34,7 +34,10 @@ REMEMBERED = 50_000
 """Ids of requests that are not shown again after a lost connection. A server keeps fewer."""
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
 WITHOUT_DETAILS = {
-    "AccessDenied": "--verbose needs the action bleepstore:TraceRequests: ask an administrator to allow it",
+    "AccessDenied": (
+        "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also has it): "
+        "ask an administrator to allow it"
+    ),
     "InvalidArgument": "--verbose needs a server that is newer than 0.5: upgrade the server",
 }
 """The command's error for each code with which a server refuses only the details of requests."""
