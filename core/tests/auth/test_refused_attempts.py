@@ -69,6 +69,13 @@ async def test_signature_for_a_host_that_the_proxy_replaced_names_the_setting(li
     assert ("server.trust_forwarded_host: true" in lines()[0]) is bool(trusted)
 
 
+async def test_reason_is_not_cut_inside_the_name_of_an_action(lines):
+    attempts = RefusedAttempts()
+    attempts.note(request(), S3Error("AccessDenied", "bleepstore:GetStatus is for administrators."))
+    attempts.close()
+    assert "bleepstore:GetStatus" in lines()[0]
+
+
 async def test_clients_cannot_choose_the_text_or_number_of_log_lines(lines):
     attempts = RefusedAttempts()
     for number in range(MAX_KINDS * 2):

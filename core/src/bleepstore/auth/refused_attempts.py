@@ -65,8 +65,8 @@ class RefusedAttempts:
         elif kind == "SignatureDoesNotMatch" and host_was_replaced(x):
             kind = f"{kind} ({FORWARDED_HOST})"
         elif kind == "AccessDenied":
-            # The text after the colon is about this request only.
-            kind = f"{kind} ({error.message.partition(':')[0]})"
+            # The text after ": " is about this request only. A bare colon is part of an action.
+            kind = f"{kind} ({error.message.partition(': ')[0]})"
         if len(self._intervals) >= MAX_KINDS and kind not in self._intervals:
             kind = error.code
         interval = self._intervals.get(kind)
