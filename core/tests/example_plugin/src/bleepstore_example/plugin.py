@@ -131,9 +131,16 @@ class ExamplePlugin:
 
     @hookimpl
     def bleepstore_storage_wrappers(self, context: Context) -> Iterable[StorageWrapper]:
+        from bleepstore.storage.native import NativeBackend
+
         from bleepstore_example.shelf import ReadCounter
 
-        return [lambda storage, metadata: ReadCounter(storage)]
+        def wrap(storage: StorageBackend, metadata: MetadataEngine) -> StorageBackend:
+            if isinstance(storage, NativeBackend):
+                return storage
+            return ReadCounter(storage)
+
+        return [wrap]
 
     @hookimpl
     def bleepstore_metadata_engines(self) -> Iterable[MetadataSpec]:
