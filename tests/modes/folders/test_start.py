@@ -9,6 +9,10 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
+from bleepstore.config.served_folder import check_store
+from bleepstore.settings import ConfigError, Settings, StorageSettings
+from bleepstore.sqlite import directory_locks
+from bleepstore_backend_files.settings import FilesSettings
 
 from tests.modes.folders.folder_server import write
 from tests.support.commands import run, run_command
@@ -133,6 +137,23 @@ def test_read_only_command_leaves_later_commands_writable(
         text = f"storage: {{backend: files, files: {{path: share, read_only: {mode}}}}}"
         run("import", server.data, *source, "--config", write(here / "mode.yaml", text.encode()))
     assert (here / "share/photos/new.jpg").exists()
+
+
+@pytest.mark.anyio
+async def test_worker_accepts_the_database_that_another_worker_is_creating(here, monkeypatch):
+    settings = Settings(
+        storage=StorageSettings(backend="files"),
+        sections={"storage.files": FilesSettings(path=here / "share")},
+    )
+    database = write(here / "data/metadata.db", b"half of the first page")
+    token = directory_locks.new_token()
+    with await directory_locks.admit(here / "data/metadata.db-server", token):
+        monkeypatch.setenv(directory_locks.TOKEN, token)
+        assert check_store(settings, database).path == here / "share"
+
+        monkeypatch.setenv(directory_locks.TOKEN, directory_locks.new_token())
+        with pytest.raises(ConfigError, match="does not serve a folder"):
+            check_store(settings, database)
 
 
 WRAPPER = """

@@ -143,21 +143,27 @@ def _check_is_folder(path: Path) -> None:
 
 def _check_is_new(database: Path) -> None:
     """The first scan would remove all objects of another kind of store from its metadata."""
-    from bleepstore.sqlite.unused_store import is_unused
-
     directory = database.parent
     if os.path.lexists(directory / OBJECTS / STORE_ID) or os.path.lexists(directory / STORE_ID):
         raise ConfigError(f"{directory}: holds a local store: to serve a folder, name a new data directory")
-    was_served = os.path.lexists(directory / NOTE)
-    if os.path.lexists(database) and (
-        was_served or not (_is_half_created(database) or is_unused(database, None, ()))
-    ):
+    if os.path.lexists(database) and not _is_new(database):
         raise ConfigError(
             f"{directory}: holds a store that does not serve a folder: name a new data directory. If it did, "
             f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}. Its excluded "
             "names are forgotten: give each --exclude again, or those files are served, and lifecycle rules "
             "can delete them"
         )
+
+
+def _is_new(database: Path) -> bool:
+    from bleepstore.sqlite.directory_locks import has_inherited_token
+    from bleepstore.sqlite.unused_store import is_unused, lock_path
+
+    if os.path.lexists(database.parent / NOTE):
+        return False  # a server has run here
+    if has_inherited_token(lock_path(database)):
+        return True  # another worker has passed this check, and may be writing the database now
+    return _is_half_created(database) or is_unused(database, None, ())
 
 
 def _is_half_created(database: Path) -> bool:

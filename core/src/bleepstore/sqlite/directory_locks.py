@@ -49,6 +49,16 @@ def server_token() -> str:
     return os.environ.get(TOKEN) or new_token()
 
 
+def has_inherited_token(path: Path) -> bool:
+    """Whether a process of the same server has already been admitted with this lock file."""
+    token = os.environ.get(TOKEN)
+    if not token:
+        return False
+    with contextlib.suppress(OSError), path.open("rb") as file:
+        return _content(file).partition(" ")[0] == token
+    return False
+
+
 def check_user(path: Path) -> None:
     """Raises :class:`MetadataFailed` if this process runs as another user than the server that made ``path``.
 
