@@ -268,8 +268,11 @@ def test_nodes_that_differ_in_the_setting_say_so(tmp_path: Path, is_new: bool) -
             assert third.stop() == 0
         third.cluster["tls"] = {**section, "log": False}
         third.launch()
-        first.wait_for_line("cluster.tls.log: is true on this node and false")
-        if not is_new:  # otherwise the others have not started their log servers
+        if is_new:
+            # Either side can start its log servers first. The other side then waits, and names the cause.
+            wait_for(lambda: any("cluster.tls.log: is " in node.log.read_text() for node in nodes), "cause")
+        else:
+            first.wait_for_line("cluster.tls.log: is true on this node and false")
             third.wait_for_line("cluster.tls.log: is false on this node and true")
             assert first.problems()["log-tls-differs"]["severity"] == "critical"
             put(first, "without-the-third")
