@@ -165,6 +165,8 @@ async def test_damaged_node_gives_no_copy_and_both_report_it(pair: Any) -> None:
         await async_wait_for(lambda store=store: any("intact copy" in p.text for p in problems(store)))
         assert store.engine.copies == 0
     damage(one, "UPDATE current SET size = size - 1")
+    # This node replaces its database too, and gives up the writes that are under way then.
+    await async_wait_for(lambda: not problems(one))
     await check_mended(one, two, bucket)
 
 
