@@ -1,5 +1,7 @@
 """RenameObject: engines without it, the limit of tokens, and a source that changes after authorization."""
 
+import sqlite3
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -63,3 +65,18 @@ async def test_source_that_appears_after_the_search_is_not_in_another_bucket(hou
     monkeypatch.setattr(rename_source, "_reject_other_sources", upload_then_reject)
     assert await rename(house, "/bucket/a", "b") == 404
     assert (await house.send("GET", "/bucket/a")).body == b"a"
+
+
+async def test_misplaced_annotation_is_damage_and_not_a_changed_source(house, monkeypatch, tmp_path):
+    for path in ("a", "other", "other?annotation&annotationName=n"):
+        await house.put(f"/bucket/{path}", b"text")
+
+    async def authorize_then_damage(x, source):
+        with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as db:
+            db.execute("UPDATE annotations SET key = ?, seq = ?", (b"a", source.seq))
+        return False
+
+    monkeypatch.setattr(rename_source, "authorize_rename", authorize_then_damage)
+    answer = await house.send("PUT", "/bucket/b?renameObject", x_amz_rename_source="a")
+    assert answer.status >= 500
+    assert (await house.send("GET", "/bucket/b")).status == 404

@@ -105,9 +105,17 @@ def test_new_document_never_makes_a_bucket_forget_its_others(hit):
     assert max(map(len, lists)) > 1
 
 
+def test_undo_reports_damaged_annotations_instead_of_a_changed_object():
+    check_commands_after_a_flipped_key(101016)
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("seed", sorted({*FAILED_ONCE, *range(FIRST_SEED, FIRST_SEED + rounds(10, 200))}))
 def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
+    check_commands_after_a_flipped_key(seed)
+
+
+def check_commands_after_a_flipped_key(seed):
     intact = State(database())
     commands = Commands(intact.connection, seed)
     for command in commands.prelude():

@@ -43,8 +43,18 @@ def check_kept(transaction: Transaction, bucket: int, key: bytes, kept_in: int) 
             raise Refused(Reason.BUCKET_STATE, NOT_VERSIONED)
     elif not is_ready(db, bucket, kept_in):
         raise Refused(Reason.BUCKET_STATE, "The snapshot that keeps the replaced objects was removed.")
-    elif not db.execute(_IS_KEPT, {"bucket": bucket, "snapshot": kept_in, "key": key}).fetchone()[0]:
+    elif not _is_kept(transaction, bucket, key, kept_in):
         raise Refused(Reason.OBJECT_CHANGED)
+
+
+def _is_kept(transaction: Transaction, bucket: int, key: bytes, snapshot: int) -> bool:
+    """Raises DamagedRow, because a damaged annotation could change the answer either way."""
+    db = transaction.connection
+    for holder in (bucket, snapshot):
+        row = transaction.current(holder, key)
+        if row is not None:
+            check(db, "annotations", holder, key, row.seq)
+    return bool(db.execute(_IS_KEPT, {"bucket": bucket, "snapshot": snapshot, "key": key}).fetchone()[0])
 
 
 def is_ready(db: sqlite3.Connection, bucket: int, snapshot: int) -> bool:

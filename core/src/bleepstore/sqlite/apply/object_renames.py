@@ -12,6 +12,7 @@ from bleepstore.metadata.rename_commands import SOURCE_HEADER, TOKEN_LIFETIME, R
 from bleepstore.sqlite.apply import annotation_rows, key_versions, overhead, write_intents
 from bleepstore.sqlite.apply.references import CurrentRow, shared_row
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.checksums.seals import check
 
 MAX_TOKENS = 100_000
 """Number of rows in ``rename_tokens``: about 10 MB. All nodes of a cluster must have the same limit."""
@@ -87,6 +88,8 @@ def _decide(
     if (properties.acl, properties.tags) != (command.acl, command.tags):
         raise Refused(Reason.SOURCE_CHANGED)
     if not command.annotations and annotation_rows.overhead_of(transaction, (bucket, source_key, source.seq)):
+        # A damaged key can make another object's annotation look like one of the source.
+        check(transaction.connection, "annotations", bucket, source_key, source.seq)
         raise Refused(Reason.SOURCE_CHANGED)
     old = transaction.current(bucket, command.key.encode())
     _check(command.source_condition, source, f"{SOURCE_HEADER}-")
