@@ -8,7 +8,8 @@ from pathlib import Path
 
 from tests.faults.backups.year.watched_store import WatchedStore
 
-MAX_ATTEMPTS = 6
+MAX_ATTEMPTS = 60
+"""One damaged file can affect all backups, and each attempt may remove only one of them."""
 
 
 def printed(text: str, *words: str) -> list[str]:
