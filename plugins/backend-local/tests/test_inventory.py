@@ -10,6 +10,8 @@ from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blobs.format import BLOCK
 
+from tests.support.syncs import watch_syncs
+
 pytestmark = pytest.mark.anyio
 
 
@@ -68,12 +70,9 @@ async def test_moved_file_is_durable_where_it_is_gone_and_where_it_is_now(
 ):
     blob = await put(b"x")
     synced = []
-    sync = os.fsync
-    monkeypatch.setattr(
-        os, "fsync", lambda file: (synced.append(str(Path(f"/proc/self/fd/{file}").readlink())), sync(file))
-    )
+    watch_syncs(monkeypatch, root, synced.append)
     await storage.set_aside(blob.name, Aside.QUARANTINE)
-    assert {str(root), str(root / "quarantine"), str(storage.path(blob.name).parent)} <= set(synced)
+    assert {root, root / "quarantine", storage.path(blob.name).parent} <= set(synced)
 
 
 async def test_names_in_the_journals_of_all_processes_are_in_flight(storage, root: Path):
@@ -113,6 +112,7 @@ async def test_any_flipped_byte_and_any_other_length_is_found(storage, put, size
         await storage.verify(Blob(name=blob.name, size=size + 1))
 
 
+@pytest.mark.skipif(not hasattr(os, "posix_fadvise"), reason="only Linux has posix_fadvise")
 async def test_blob_is_read_from_the_disk_and_leaves_no_pages(storage, put, monkeypatch):
     """What memory has of a file is no proof of what the disk has."""
     blob = await put(b"x")

@@ -87,6 +87,8 @@ async def whole(storage: LocalBackend, blob: Blob) -> bytes:
 
 
 def uncache(path: Path) -> None:
+    if not hasattr(os, "posix_fadvise"):
+        return  # on macOS, the backend reads all files as if they were not cached
     with path.open("rb") as file:
         os.fsync(file.fileno())
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -9,6 +9,8 @@ from bleepstore.testing.storage import STORE, open_files
 from bleepstore_backend_local import backend as backend_module
 from bleepstore_backend_local.backend import TOKEN, LocalBackend
 
+from tests.support.syncs import watch_syncs
+
 pytestmark = pytest.mark.anyio
 
 
@@ -103,27 +105,19 @@ async def test_format_of_several_disks_without_their_list_is_refused(root: Path,
 async def test_id_is_synced_before_it_has_its_name(root: Path, monkeypatch):
     """A power cut must not leave the blobs with an empty id, which belongs to no store."""
     done = []
-    sync, replace = os.fdatasync, os.replace
+    replace = os.replace
 
-    def note_sync(file: int) -> None:
-        done.append(("sync", os.pread(file, 100, 0)))
-        sync(file)
+    def note_sync(path: Path) -> None:
+        if path.is_file():
+            done.append(("sync", path.read_bytes()))
 
     def note_replace(old, new) -> None:
         done.append(("replace", Path(new).name))
         replace(old, new)
 
-    monkeypatch.setattr(os, "fdatasync", note_sync)
+    watch_syncs(monkeypatch, root, note_sync)
     monkeypatch.setattr(os, "replace", note_replace)
     monkeypatch.setattr(Path, "replace", lambda self, target: note_replace(self, target))
-    make = os.open
-    monkeypatch.setattr(
-        os,
-        "open",
-        lambda path, flags, *rest, **more: make(
-            path, flags & ~os.O_WRONLY | os.O_RDWR if "store-id" in str(path) else flags, *rest, **more
-        ),
-    )
     storage = LocalBackend(root)
     await storage.start(STORE, fresh=True)
     await storage.stop()

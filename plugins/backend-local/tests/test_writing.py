@@ -17,6 +17,7 @@ from bleepstore_backend_local.blobs import staging, system_calls
 from bleepstore_backend_local.blobs.blob_folder import WRITERS
 from bleepstore_backend_local.blobs.format import trailer_size
 
+from tests.support.syncs import fail_syncs, replace_syncs, watch_syncs
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
@@ -37,32 +38,28 @@ def failing(number: int, after: int = 0) -> Callable[..., Any]:
 
 async def test_file_is_synced_then_renamed_then_its_folder_is_synced(root, storage, monkeypatch):
     calls = []
+    rename = os.rename
 
-    def noted(name: str) -> None:
-        work = getattr(os, name)
+    def note(call: str, path: Path) -> None:
+        calls.append((call, str(path.relative_to(root)), path.stat().st_size))
 
-        def note(*args: Any) -> Any:
-            now = Path(f"/proc/self/fd/{args[0]}").readlink() if isinstance(args[0], int) else Path(args[0])
-            then = now if isinstance(args[0], int) else Path(args[1])
-            calls.append((name, str(then.relative_to(root)), now.stat().st_size))
-            return work(*args)
+    def note_rename(old: str, new: str) -> None:
+        rename(old, new)
+        note("rename", Path(new))
 
-        monkeypatch.setattr(os, name, note)
-
-    for name in ("fdatasync", "rename", "fsync"):
-        noted(name)
+    monkeypatch.setattr(os, "rename", note_rename)
+    watch_syncs(monkeypatch, root, lambda path: note("sync", path))
     staged = await storage.stage(NAME)
     await staged.write(b"x" * 1000)
     await staged.publish()
     await staged.settle()
     whole = 1000 + trailer_size(1000)
-    assert calls[:2] == [("fdatasync", f"tmp/{NAME}", whole), ("rename", f"blobs/0a/{NAME}", whole)]
-    assert [call[:2] for call in calls[2:]] == [("fsync", "blobs/0a")]
+    assert calls[:2] == [("sync", f"tmp/{NAME}", whole), ("rename", f"blobs/0a/{NAME}", whole)]
+    assert [call[:2] for call in calls[2:]] == [("sync", "blobs/0a")]
 
 
 async def test_relaxed_durability_syncs_nothing(root, monkeypatch):
-    for name in ("fdatasync", "fsync"):
-        monkeypatch.setattr(os, name, failing(errno.EIO))
+    replace_syncs(monkeypatch, failing(errno.EIO))
     storage = LocalBackend(root, durable=False)
     await storage.start(STORE, fresh=True)
     staged = await storage.stage(NAME)
@@ -194,17 +191,13 @@ async def test_file_that_the_system_refuses_to_extend_is_out_of_space(root, file
     assert files() == ["1" * 32]
 
 
-@pytest.mark.parametrize("sync", ["fdatasync", "fsync"], ids=["file", "folder"])
-async def test_failed_sync_is_a_failure_and_not_tried_again(storage, files, in_flight, monkeypatch, sync):
-    calls = []
-
-    def fail(file: int) -> None:
-        calls.append(file)
-        raise OSError(errno.EIO, "Input/output error")
-
+@pytest.mark.parametrize("kind", [Path.is_file, Path.is_dir], ids=["file", "folder"])
+async def test_failed_sync_is_a_failure_and_not_tried_again(
+    root, storage, files, in_flight, monkeypatch, kind
+):
     staged = await storage.stage(NAME)
     await staged.write(b"perhaps")
-    monkeypatch.setattr(os, sync, fail)
+    calls = fail_syncs(monkeypatch, root, only=kind)
     for _ in range(2):
         with pytest.raises(BackendFailed, match="Input/output error"):
             await staged.publish()
