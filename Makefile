@@ -57,6 +57,8 @@ help:
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
 	@echo "make flips [FLIPS=1000] [UNCHECKED=1]          test requests and background work with flipped bits in the database"
+	@echo "make coverage [AREA=NAME]                      measure the branch coverage of the code that keeps and deletes data"
+	@echo "make mutants [SEED=0] [COUNT=150] [AREA=NAME]  plant small faults in that code, and list those that no test notices"
 	@echo "make fill-disks                                fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres] [BACKEND=aws] [FAULTS=starve]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
@@ -120,6 +122,7 @@ include tests/modes/windows/windows.mk
 include tests/faults/durability/crash.mk
 include tests/faults/salvage/damages.mk
 include tests/faults/flips/flips.mk
+include tests/faults/mutants/mutants.mk
 include tests/faults/disks/filling.mk
 include tests/modes/cluster/torture.mk
 include tests/release/containers/containers.mk
