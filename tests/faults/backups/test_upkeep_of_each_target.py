@@ -12,7 +12,10 @@ from tests.support.status_client import wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
-NO_GRACE = "from bleepstore_backend_local.backup.target.upkeep import after_run; after_run.GRACE = -60_000\n"
+NO_GRACE = """
+from bleepstore_backend_local.backup.target.upkeep import pruning_policy
+pruning_policy.GRACE = -60_000
+"""
 
 
 @pytest.mark.parametrize("service", kinds(), indirect=True)

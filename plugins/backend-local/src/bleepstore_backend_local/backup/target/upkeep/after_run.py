@@ -11,6 +11,7 @@ import contextlib
 import math
 import sqlite3
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import chain
 from time import time_ns
 
@@ -38,12 +39,17 @@ from bleepstore_backend_local.backup.target.upkeep.daily_check import (
 from bleepstore_backend_local.backup.target.upkeep.expiry import history_of
 from bleepstore_backend_local.backup.target.upkeep.known_files import KnownFiles
 from bleepstore_backend_local.backup.target.upkeep.pruning import Pruning
+from bleepstore_backend_local.backup.target.upkeep.pruning_policy import (
+    KeepAll,
+    Prune,
+    TargetState,
+    decide_pruning,
+    is_attempt,
+)
 from bleepstore_backend_local.backup.target.upkeep.reported_files import ReportedFiles
 from bleepstore_backend_local.backup.target.upkeep.resent_files import forget_resent, note_resent
 from bleepstore_backend_local.backup.target.upkeep.spot_check import note_oldest, odd_blobs
 
-GRACE = DAY
-"""A file that no point names is kept this long, because it may belong to an unfinished run."""
 DEFAULT_SHARE = (1, 30)
 _FAULTS = (TargetFailed, StorageFault, MetadataUnavailable, OSError, sqlite3.Error)
 
@@ -104,33 +110,45 @@ class Upkeep:
                 self._note_resent(1, str(fault))
                 self._record.note(owner_fault=None, must_check=True)
             listing, known = await self._compare(point)
-            may_delete = not run.is_unchanged and max(listing.points, default=0) == point.number
+            state = TargetState(
+                number=point.number,
+                point_times=listing.point_times,
+                local_time=_now(),
+                is_unchanged=run.is_unchanged,
+            )
             is_due = (
                 (bool(run.found.faults) and not known.broken)
                 or self._is_due("checked", known)
-                or (may_delete and self._is_due("pruned", known))
+                or (is_attempt(decide_pruning(state)) and self._is_due("pruned", known))
                 or self._record.database.execute("SELECT 1 FROM vanished JOIN sent USING (name)").fetchone()
             )
             odd = [] if is_due else await odd_blobs(self._files, self._record, run.sample)
             if is_due or odd:
-                before = listing.points[point.number].modified - GRACE if may_delete else None
-                await self._check(listing, known, before, odd=odd)
+                await self._check(listing, known, point, state, odd)
         except _FAULTS as failure:
             self._record.note(must_check=True)
             self._note_findings(f"The check of the backups has failed: {failure}.")
 
     async def _make_room(self) -> bool:
-        """Prune a full target, which gets no new point. Returns whether anything was deleted.
-
-        Its files get no new times, so the local clock is used. All blobs of the store stay.
-        """
+        """Prune a full target, which gets no new point. Returns whether anything was deleted."""
         with contextlib.suppress(*_FAULTS):  # the full target is the failure to report
             listing, known = await self._compare()
-            if self._is_due("pruned_when_full", known):
-                newest = (await Catalog.of(self._files, [*listing.points][-1:])).points
-                if newest and self._is_own(newest[0]):
-                    self._record.note(pruned_when_full=_now())
-                    return await self._check(listing, known, _now() - GRACE, unproven=newest[0])
+            if not self._is_due("pruned_when_full", known):
+                return False
+            catalog = await Catalog.of(self._files, [*listing.points][-1:])
+            if not catalog.points:
+                return False
+            newest = catalog.points[0]
+            state = TargetState(
+                number=newest.number,
+                point_times=listing.point_times,
+                local_time=_now(),
+                is_full=True,
+                is_own=self._is_own(newest),
+            )
+            if is_attempt(decide_pruning(state)):
+                self._record.note(pruned_when_full=_now())
+                return await self._check(listing, known, newest, state)
         return False
 
     def _is_own(self, point: Point) -> bool:
@@ -169,15 +187,16 @@ class Upkeep:
         self,
         listing: Listing,
         known: KnownFiles,
-        before: int | None,
-        unproven: Point | None = None,
+        point: Point,
+        state: TargetState,
         odd: Sequence[bytes] = (),
     ) -> bool:
-        """Delete only if ``before`` is set; return whether it did. ``unproven``: a full target's newest."""
+        """Check the target, and prune it if the policy allows. Returns whether anything was deleted."""
         record, now, reported = self._record, _now(), ReportedFiles(self._record.folder)
-        with blob_tables(record) as tables, self._reads.lifted(when=unproven is not None):
+        with blob_tables(record) as tables, self._reads.lifted(when=state.is_full):
             shares, due = self._shares_since("checked", now), self._shares_since("queued", now)
-            if unproven is not None and record.fact("proven_run") != unproven.run:
+            if state.is_full and record.fact("proven_run") != point.run:
+                # No new point can replace this one, so all files are read before any is deleted.
                 shares = due = ENDINGS
                 tables.run("DELETE FROM unread")
             queue_blobs(tables, due)
@@ -187,47 +206,51 @@ class Upkeep:
             check = DailyCheck(self._files, tables, self._source, self._reads, listing)
             suspects = {*known.suspects, *known.broken, *reported.points_and_bases()}
             try:
-                seconds = math.inf if unproven else self._seconds
+                seconds = math.inf if state.is_full else self._seconds
                 await check.run(shares, suspects, chain(odd, reported.blobs()), seconds)
             finally:
                 if check.blobs.mended:
                     self._note_resent(check.blobs.mended, check.blobs.example)
             self._note_check(check, known)
             note_oldest(record, tables)
-            record.note(proven_run=unproven.run if unproven else None)
+            record.note(proven_run=point.run if state.is_full else None)
             if check.blobs.is_late:
                 self.lines.append("The next backup continues the check of the files at the target.")
             else:
                 record.note(checked=now, summary=check.summary, must_check=bool(check.blobs.spoilt))
             reported.remove()
-            if before is None:
-                return False
-            may_delete = not (
-                check.broken
-                or known.lost
-                or listing.strays
-                or check.blobs.spoilt
-                or (unproven and unproven.number in check.incomplete)
+            state = replace(
+                state,
+                broken_files=check.broken,
+                lost_points=known.lost,
+                stray_files=listing.strays,
+                spoilt_blobs=check.blobs.spoilt,
+                incomplete_points=check.incomplete,
             )
+            decision = decide_pruning(state)
             pruning = Pruning(self._files, known, listing)
-            if may_delete:
-                await self._prune(check, tables, pruning, before, is_full=unproven is not None)
+            if isinstance(decision, Prune):
+                await self._prune(check, tables, pruning, state)
                 self._note_check(check, known)
-            record.note(pruned=now)
+            if is_attempt(decision):
+                record.note(pruned=now)
         return pruning.bytes > 0
 
     async def _prune(
-        self, check: DailyCheck, tables: BlobTables, pruning: Pruning, before: int, *, is_full: bool
+        self, check: DailyCheck, tables: BlobTables, pruning: Pruning, state: TargetState
     ) -> None:
         expired, kept = await check.choose_expired()
-        if check.broken:
+        # That has read the points that replace the expired ones, and may have found damage.
+        decision = decide_pruning(replace(state, broken_files=check.broken))
+        if isinstance(decision, KeepAll):
             return
-        if is_full and self._source.storage:  # the failed runs have sent blobs that the next point will name
+        if state.is_full and self._source.storage:
+            # The failed runs have sent blobs that the next point will name.
             async for blobs in stored_blobs(self._source.database, bool):
                 names = (bytes.fromhex(blob.name) for blob in blobs)
                 tables.run_for_each("INSERT OR IGNORE INTO needed VALUES (?)", zip(names))
         try:
-            await pruning.run(tables, expired, kept, before)
+            await pruning.run(tables, expired, kept, decision.before)
             with self._files.failures():
                 await self._files.backend.abandoned()  # native backends delete them, and return no names
         except TargetFailed as failure:

@@ -57,6 +57,10 @@ class Listing(NamedTuple):
     def sizes(self) -> dict[str, int]:
         return {one.name: one.size for one in (*self.points.values(), *self.bases.values())}
 
+    @property
+    def point_times(self) -> dict[int, int]:
+        return {number: file.modified for number, file in self.points.items()}
+
     def fault_of_base(self, point: Point) -> str:
         """What the listing shows about the base of a point, or an empty text."""
         if (base := self.bases.get(point.base_file)) is None:

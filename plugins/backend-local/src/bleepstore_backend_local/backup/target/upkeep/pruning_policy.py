@@ -1,0 +1,87 @@
+"""Decides whether a target is pruned, and up to which time. It reads no clock and no file.
+
+``expiry`` chooses the points to delete. ``pruning`` selects the unused files, and deletes both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from enum import Enum
+
+from bleepstore_backend_local.backup.settings import DAY
+
+GRACE = DAY
+"""A file that no point names is kept this long, because it may belong to an unfinished run."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TargetState:
+    """The results of a run and of its check. Times are milliseconds since 1970."""
+
+    number: int
+    """The point that the run has returned, or the newest point of a full target."""
+    point_times: Mapping[int, int]
+    """When each listed point was written, by the target's clock."""
+    local_time: int
+    is_unchanged: bool = False
+    """The run has written no point, because the store has not changed."""
+    is_full: bool = False
+    """The run has written no point, because the target has no free space."""
+    is_own: bool = True
+    """This copy of the store has made the point ``number``."""
+    broken_files: Collection[str] = ()
+    lost_points: Collection[int] = ()
+    stray_files: Collection[str] = ()
+    spoilt_blobs: Collection[str] = ()
+    incomplete_points: Collection[int] = ()
+
+
+class Reason(Enum):
+    """Why nothing may be deleted."""
+
+    UNCHANGED = "the run has made no new point"
+    OTHER_WRITER = "another node or copy has made the newest point, which may name any file"
+    BROKEN_FILE = "a point or base cannot be read, so its blobs are unknown"
+    LOST_POINT = "a point is missing, and needs its blobs if it is put back"
+    STRAY_FILE = "an unknown file may be a damaged point"
+    SPOILT_BLOB = "the target damages new files, so only old points may be intact"
+    INCOMPLETE_POINT = "the newest point lacks a blob, and the full target cannot take another point"
+
+
+@dataclass(frozen=True, slots=True)
+class Prune:
+    """Delete the expired points, and the unused files that are older than ``before``."""
+
+    before: int
+
+
+@dataclass(frozen=True, slots=True)
+class KeepAll:
+    reasons: frozenset[Reason]
+
+
+def decide_pruning(state: TargetState) -> Prune | KeepAll:
+    is_newest = state.number == max(state.point_times, default=0)
+    conditions = {
+        Reason.UNCHANGED: state.is_unchanged,
+        Reason.OTHER_WRITER: not (state.is_own and is_newest),
+        Reason.BROKEN_FILE: state.broken_files,
+        Reason.LOST_POINT: state.lost_points,
+        Reason.STRAY_FILE: state.stray_files,
+        Reason.SPOILT_BLOB: state.spoilt_blobs,
+        Reason.INCOMPLETE_POINT: state.is_full and state.number in state.incomplete_points,
+    }
+    reasons = frozenset(reason for reason, applies in conditions.items() if applies)
+    if reasons:
+        return KeepAll(reasons)
+    if state.is_full:
+        # No new file shows the target's time.
+        return Prune(before=state.local_time - GRACE)
+    # The files have the times of the target's clock, and the local one may be wrong.
+    return Prune(before=state.point_times[state.number] - GRACE)
+
+
+def is_attempt(decision: Prune | KeepAll) -> bool:
+    """Whether the run counts as the day's attempt to prune. It does, even if a fault stops the pruning."""
+    return isinstance(decision, Prune) or decision.reasons.isdisjoint({Reason.UNCHANGED, Reason.OTHER_WRITER})
