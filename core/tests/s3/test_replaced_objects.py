@@ -210,3 +210,23 @@ async def test_object_of_parts_that_is_replaced_before_they_are_found_is_read_an
     monkeypatch.setattr(house.engine, read_by, replace_first)
     answer = await house.send(method, f"/bucket/key{query}")
     assert (answer.headers["content-length"], answer.body) == ("3", b"new" if method == "GET" else b"")
+
+
+@pytest.mark.parametrize(("method", "headers"), [("GET", {}), ("PUT", {"x_amz_copy_source": "bucket/key"})])
+async def test_blob_is_kept_from_the_moment_that_a_request_reads_its_row(house, monkeypatch, method, headers):
+    await house.put("/bucket/key", b"old")
+    read = house.engine.object
+    removable = []
+
+    async def replace_afterwards(*args: Any, **options: Any) -> Any:
+        monkeypatch.setattr(house.engine, "object", read)
+        records = await read(*args, **options)
+        await house.put("/bucket/key", b"new")
+        removable.append(await house.garbage())
+        return records
+
+    monkeypatch.setattr(house.engine, "object", replace_afterwards)
+    path = "/bucket/copy" if headers else "/bucket/key"
+    assert (await house.send(method, path, **headers)).status == 200
+    assert removable == [[]]
+    assert len(await house.garbage()) == 1

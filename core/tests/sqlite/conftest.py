@@ -3,12 +3,14 @@
 import contextlib
 import functools
 import sqlite3
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
 import pytest
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.engine import SqliteEngine
+
+from core.tests.sqlite.scripted_store import ScriptedStore
 
 pytest.register_assert_rewrite("bleepstore.testing.metadata")
 
@@ -39,6 +41,18 @@ def _empty() -> bytes:
 def new_database() -> Callable[[], sqlite3.Connection]:
     """A factory for tests that need a database for each example."""
     return empty_database
+
+
+@functools.cache
+def _scripted_store() -> ScriptedStore:
+    return ScriptedStore(empty_database())
+
+
+@pytest.fixture
+def scripted() -> Iterator[ScriptedStore]:
+    """An empty store in memory."""
+    with _scripted_store().rolled_back() as store:
+        yield store
 
 
 @pytest.fixture

@@ -28,6 +28,7 @@ LEFT_OUT = AgeBucket, CountUsage, SetQuota
 """The first is only for tests. The others count rows for the usage, which has no checksums."""
 INTERIOR = 2
 FIRST_SEED = 1000 * int(SEED or 0)
+SEEDS = range(FIRST_SEED, FIRST_SEED + rounds(10, 200))
 FAILED_ONCE = (
     *(136, 170, 4242127, 4242190, 7000563, 7000671, 8000073, 8000123, 8000287, 8000528, 8000732),
     *(12338821139, 13415244041),
@@ -105,17 +106,14 @@ def test_new_document_never_makes_a_bucket_forget_its_others(hit):
     assert max(map(len, lists)) > 1
 
 
-def test_undo_reports_damaged_annotations_instead_of_a_changed_object():
-    check_commands_after_a_flipped_key(101016)
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("seed", sorted({*FAILED_ONCE, *range(FIRST_SEED, FIRST_SEED + rounds(10, 200))}))
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *(pytest.param(seed, marks=pytest.mark.ci) for seed in FAILED_ONCE),
+        *(pytest.param(seed, marks=pytest.mark.full) for seed in SEEDS if seed not in FAILED_ONCE),
+    ],
+)
 def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
-    check_commands_after_a_flipped_key(seed)
-
-
-def check_commands_after_a_flipped_key(seed):
     intact = State(database())
     commands = Commands(intact.connection, seed)
     for command in commands.prelude():

@@ -1,11 +1,15 @@
 """States that are being read: garbage waits for every living reader, and for nothing else."""
 
 import fcntl
+from contextlib import ExitStack, closing
+from itertools import permutations
 from pathlib import Path
 from typing import Any
 
 import pytest
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.copying import garbage_kept
+from bleepstore.storage.disk_files import open_locked
 
 
 @pytest.fixture
@@ -39,18 +43,44 @@ def test_oldest_reader_of_all_counts(two: Any) -> None:
     assert first.oldest() == 12
 
 
-def test_reader_that_began_first_may_end_first(two: Any) -> None:
+@pytest.mark.parametrize("order", list(permutations((1, 2, 3))), ids=str)
+def test_oldest_of_three_readers_counts_in_any_order_of_their_ends(two: Any, order: tuple[int, ...]) -> None:
     first, second = two
-    one, other = first.reading(), first.reading()
-    first.seq = 1
-    one.__enter__()
-    first.seq = 2
-    other.__enter__()
-    first.seq = 3
-    one.__exit__(None, None, None)
-    assert (first.oldest(), second.oldest()) == (2, 2)
-    other.__exit__(None, None, None)
-    assert (first.oldest(), second.oldest()) == (3, 3)
+    for seq in (1, 2, 3):
+        first.seq = seq
+        assert first.hold() == seq
+        assert (first.oldest(), second.oldest()) == (1, 1)
+    first.seq = 4
+    for count, seq in enumerate(order, 1):
+        first.release(seq)
+        oldest = min(order[count:], default=4)
+        assert (first.oldest(), second.oldest()) == (oldest, oldest)
+
+
+@pytest.mark.parametrize("names", ["abc", "bca", "cab"])
+def test_oldest_of_three_processes_counts(two: Any, tmp_path: Path, names: str) -> None:
+    with ExitStack() as stack:
+        others = {name: ReadHorizon(tmp_path / "readers", name) for name in "abc"}
+        for name in names:
+            stack.callback(others[name].close)
+            two[0].seq += 1
+            others[name].hold()
+        assert two[0].oldest() == 1
+
+
+def test_process_that_has_not_written_its_number_keeps_all_garbage(two: Any, tmp_path: Path) -> None:
+    two[0].seq = 5
+    with open_locked(tmp_path / "readers" / "3-c"):
+        assert two[0].oldest() == 0
+
+
+def test_backup_keeps_the_garbage_of_later_deletions(tmp_path: Path) -> None:
+    with closing(ReadHorizon(tmp_path / "metadata.db-readers", "1-a")) as server:
+        server.seq = 5
+        with garbage_kept(tmp_path / "metadata.db"):
+            server.seq = 6
+            assert server.oldest() == 5
+        assert server.oldest() == 6
 
 
 def test_many_readers_of_one_state_are_counted(two: Any) -> None:

@@ -6,12 +6,15 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import CountUsage, FollowEvents, PutBucketDocument
+from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite import checkpoints, scan, schema
+from bleepstore.sqlite.plugin import SqliteSettings, build
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
 from bleepstore.testing.metadata import Store
@@ -50,10 +53,25 @@ async def test_fresh_database_has_our_application_id(start_engine: Any, tmp_path
     connection.close()
 
 
-@pytest.mark.parametrize(("durable", "synchronous"), [(True, 2), (False, 1)])
-async def test_durable_engine_syncs_every_commit(start_engine: Any, durable: bool, synchronous: int) -> None:
-    engine = await start_engine(durable=durable)
-    assert engine._writing.execute("PRAGMA synchronous").fetchone() == (synchronous,)
+@pytest.mark.parametrize(("options", "synchronous"), [({}, 2), ({"durability": "relaxed"}, 1)])
+async def test_durable_engine_syncs_every_commit(tmp_path: Path, options: Any, synchronous: int) -> None:
+    """SQLite makes the calls. On macOS, only ``fullfsync`` reaches the disk: https://sqlite.org/pragma.html."""
+    settings = Settings(metadata=MetadataSettings(**options))
+    context: Any = SimpleNamespace(settings=settings, section=SqliteSettings(path=tmp_path / "metadata.db"))
+    for database in ("new", "existing"):
+        engine: Any = build(context)
+        await engine.start()
+        try:
+            for connection, name, value in [
+                (engine._writing, "synchronous", synchronous),
+                (engine._writing, "fullfsync", 1),
+                (engine._writing, "checkpoint_fullfsync", 1),
+                (engine._checkpoints._connection, "synchronous", 1),
+                (engine._checkpoints._connection, "checkpoint_fullfsync", 1),
+            ]:
+                assert connection.execute(f"PRAGMA {name}").fetchone() == (value,), (database, name)
+        finally:
+            await engine.stop()
 
 
 @pytest.mark.parametrize("content", ["", "PRAGMA journal_mode = WAL"], ids=["new", "cut off"])

@@ -1,0 +1,307 @@
+"""A blob stays while any version, part or annotation uses it, and is deleted with its last reference.
+
+``collect_garbage`` fails if a used blob is deleted, if an unused one stays, or if a count is wrong.
+"""
+
+import pytest
+from bleepstore.metadata import commands as c
+from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata.bucket_copies import CopyRows
+from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
+
+from core.tests.sqlite.scripted_store import LARGE, SIZE, ScriptedStore, Version
+
+SHAPES = ("file", "inline", "parts", "one blob twice")
+
+
+def new_object(store: ScriptedStore, bucket: int, key: str, shape: str = "parts") -> Version:
+    """An object with a small and a large annotation."""
+    if shape == "parts":
+        version = store.complete(store.begin(bucket, key, 1, 2, 3))
+    elif shape == "one blob twice":
+        source = store.put(bucket, "source")
+        upload = store.begin(bucket, key)
+        store.copy_part(upload, 1, source)
+        store.copy_part(upload, 2, source)
+        store.delete_version(source)
+        version = store.complete(upload)
+    else:
+        version = store.put(bucket, key, inline=shape == "inline")
+    store.annotate(version, "small")
+    store.annotate(version, "large", LARGE)
+    return version
+
+
+def share(store: ScriptedStore, version: Version, way: str) -> Version:
+    """Create another version with the same bytes."""
+    bucket = version.bucket
+    match way:
+        case "copy":
+            return store.copy(version, bucket, store.new_name())
+        case "copy onto itself":
+            copy = share(store, version, "copy")
+            return store.copy(copy, bucket, copy.key)
+        case "renamed copy":
+            return store.rename(share(store, version, "copy"), store.new_name())
+        case "copied part":
+            upload = store.begin(bucket, store.new_name())
+            store.copy_part(upload, 1, version)
+            return store.complete(upload)
+        case "fork":
+            return store.latest(store.fork(bucket), version.key)
+        case "restored version":
+            store.configure(bucket, "versioning", b"Enabled")
+            return store.restore(version)
+    raise AssertionError(way)
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(
+    "way", ["copy", "copy onto itself", "renamed copy", "copied part", "fork", "restored version"]
+)
+def test_shared_bytes_stay_until_their_last_version_is_deleted(scripted, way, shape):
+    original = new_object(scripted, scripted.bucket("b"), "key", shape)
+    first = share(scripted, original, way)
+    second = share(scripted, original, way)
+    expected = scripted.all_data()
+    assert expected[first].spans == expected[second].spans == expected[original].spans
+    if way != "copied part":
+        assert expected[first].annotations == expected[original].annotations
+    for version in (first, original, second):
+        assert scripted.collect_garbage()
+        scripted.delete_version(version)
+        del expected[version]
+        assert scripted.all_data() == expected
+    assert not scripted.collect_garbage()
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_renamed_object_keeps_its_data_when_its_copy_is_deleted(scripted, shape):
+    original = new_object(scripted, scripted.bucket("b"), "key", shape)
+    data = scripted.data(original)
+    copy = share(scripted, original, "copy")
+    renamed = scripted.rename(original, "renamed")
+    scripted.delete_version(copy)
+    scripted.collect_garbage()
+    assert scripted.all_data() == {renamed: data}
+
+
+WRITES = {
+    "put": lambda store, bucket: store.put(bucket, "key"),
+    "copy": lambda store, bucket: store.copy(store.put(bucket, "new"), bucket, "key"),
+    "rename": lambda store, bucket: store.rename(store.put(bucket, "new"), "key"),
+    "complete": lambda store, bucket: store.complete(store.begin(bucket, "key", 1)),
+    "delete": lambda store, bucket: store.delete(bucket, "key"),
+}
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize(
+    ("history", "replaced"),
+    [
+        ("put", 0),
+        ("put Enabled", None),
+        ("put Enabled put", None),
+        ("put Suspended", 0),
+        ("put Enabled put Suspended", 0),
+        ("Enabled put Suspended", None),
+        ("Enabled put Suspended put", 1),
+    ],
+)
+def test_write_replaces_only_the_version_null_and_only_without_versioning(scripted, write, history, replaced):
+    bucket = scripted.bucket("b")
+    other_bucket = scripted.bucket("other")
+    versions = []
+    for step in history.split():
+        if step == "put":
+            scripted.put(bucket, "a")
+            scripted.put(other_bucket, "key")
+            versions.append(scripted.put(bucket, "key"))
+        else:
+            scripted.configure(bucket, "versioning", step.encode())
+            scripted.configure(other_bucket, "versioning", step.encode())
+    expected = scripted.all_data()
+    seq = scripted.state.seq
+    if replaced is not None:
+        del expected[versions[replaced]]
+    WRITES[write](scripted, bucket)
+    scripted.collect_garbage()
+    assert {old: scripted.data(old) for old in scripted.versions() if old.seq <= seq} == expected
+
+
+RELEASES = {
+    "put": lambda store, version: store.put(version.bucket, version.key),
+    "delete": lambda store, version: store.delete(version.bucket, version.key),
+    "delete version": ScriptedStore.delete_version,
+    "rekey": ScriptedStore.rekey,
+}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("shape", ["file", "parts"])
+@pytest.mark.parametrize("documents", [{}, {"versioning": b"Suspended"}], ids=["plain", "suspended"])
+def test_garbage_is_newer_than_the_last_state_that_uses_it(scripted, release, shape, documents):
+    """Otherwise it would be removed while that state is being read."""
+    version = new_object(scripted, scripted.bucket("b", **documents), "key", shape)
+    blobs = {blob for blob, _, _ in scripted.data(version).spans}
+    seq = scripted.state.seq
+    RELEASES[release](scripted, version)
+    query = "SELECT blob FROM garbage WHERE seq > ? AND seq <= ?"
+    assert set(scripted.column(query, seq, scripted.state.seq)) == blobs
+    assert blobs <= scripted.files.union(scripted.column("SELECT blob FROM inline"))
+    assert not blobs & scripted.collect_garbage()
+
+
+CHANGES = {
+    "rekey": ScriptedStore.rekey,
+    "rekey to two blobs": lambda store, version: store.rekey(version, 1, version.size - 1),
+    "tag": lambda store, version: store.tag(version, b"a=1"),
+    "put annotation": lambda store, version: store.annotate(version, "small"),
+    "delete annotation": lambda store, version: store.apply(DeleteAnnotation, **version.place, name="small"),
+    "rekey annotation": lambda store, version: store.annotate(
+        version, "small", kind=RekeyAnnotation, replaces=store.data(version).annotations["small"]
+    ),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize("shape", ["inline", "parts"])
+def test_change_of_a_version_leaves_its_copies_unchanged(scripted, change, shape):
+    version = new_object(scripted, scripted.bucket("b"), "key", shape)
+    forked = share(scripted, version, "fork")
+    for older in (version, version, forked):
+        share(scripted, older, "restored version")
+    before = scripted.all_data()
+    CHANGES[change](scripted, version)
+    scripted.collect_garbage()
+    after = scripted.all_data()
+    assert [changed for changed in before if before[changed] != after[changed]] == [version]
+    assert after[version].part_sizes == before[version].part_sizes
+    assert after[version].annotations["large"] == before[version].annotations["large"]
+    assert sum(length for _, _, length in after[version].spans) == version.size
+
+
+DURING_COPY = {**RELEASES, **CHANGES, "rename": lambda store, version: store.rename(version, "b")}
+
+
+@pytest.mark.parametrize("change", DURING_COPY)
+def test_running_snapshots_keep_the_data_that_a_command_changes(scripted, change):
+    bucket = scripted.bucket("b")
+    versions = [new_object(scripted, bucket, key) for key in "abc"]
+    expected = [scripted.data(version) for version in versions]
+    snapshots = [scripted.begin_copy(bucket) for _ in range(3)]
+    scripted.apply(CopyRows, target=snapshots[0], rows=1)
+    # One cursor is at the first key, and all of them end at the last key.
+    DURING_COPY[change](scripted, versions[0])
+    DURING_COPY[change](scripted, versions[-1])
+    scripted.put(bucket, "added")
+    scripted.put(bucket, "later")
+    scripted.drop(snapshots.pop())
+    scripted.collect_garbage()
+    for snapshot in snapshots:
+        scripted.finish_copy(snapshot, rows=1)
+        assert [scripted.data(kept) for kept in scripted.versions() if kept.bucket == snapshot] == expected
+    scripted.collect_garbage()
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_object_restored_from_a_snapshot_outlives_it(scripted, shape):
+    bucket = scripted.bucket("b")
+    version = new_object(scripted, bucket, "key", shape)
+    data = scripted.data(version)
+    snapshot = scripted.snapshot(bucket)
+    scripted.put(bucket, "key")
+    restored = scripted.restore(version, snapshot=snapshot)
+    scripted.drop(snapshot)
+    scripted.collect_garbage()
+    assert scripted.all_data() == {restored: data}
+
+
+def test_dropped_fork_releases_only_its_own_versions_and_uploads(scripted):
+    bucket = scripted.bucket("b", versioning=b"Enabled")
+    scripted.put(bucket, "key")
+    new_object(scripted, bucket, "key")
+    scripted.begin(bucket, "key", 1)
+    blobs = scripted.collect_garbage()
+    data = scripted.all_data()
+    uploads = scripted.rows("SELECT * FROM uploads")
+    fork = scripted.fork(bucket)
+    scripted.configure(fork, "versioning", b"Enabled")
+    scripted.delete(fork, "key")
+    new_object(scripted, fork, "key")
+    scripted.begin(fork, "key", 1)
+    scripted.drop(fork)
+    assert scripted.collect_garbage() == blobs
+    assert scripted.all_data() == data
+    assert scripted.rows("SELECT * FROM uploads") == uploads
+    assert scripted.column("SELECT id FROM buckets") == [bucket]
+
+
+ENDS_OF_PARTS = {
+    "replace": lambda store, upload: [store.part(upload, number) for number in (1, 2, 3)],
+    "leave out": lambda store, upload: store.complete(upload, 4),
+    "abort": lambda store, upload: store.apply(c.AbortUpload, **upload),
+    "delete bucket": lambda store, upload: store.apply(c.DeleteBucket, bucket=upload["bucket"]),
+    "join in the cloud": lambda store, upload: store.complete(upload, 4, content=store.content()),
+}
+
+
+@pytest.mark.parametrize("end", ENDS_OF_PARTS)
+def test_ended_parts_become_garbage_unless_an_object_shares_them(scripted, end):
+    source = scripted.complete(scripted.begin(scripted.bucket("other"), "key", 1, 2, 3, 4))
+    data = scripted.data(source)
+    shared = scripted.collect_garbage()
+    upload = scripted.begin(scripted.bucket("b"), "key", 1, 2)
+    unshared = scripted.collect_garbage() - shared
+    scripted.copy_part(upload, 3, source)
+    scripted.part(upload, 4)
+    seq = scripted.state.seq
+    ENDS_OF_PARTS[end](scripted, upload)
+    assert unshared <= set(scripted.column("SELECT blob FROM garbage WHERE seq > ?", seq))
+    scripted.collect_garbage()
+    assert scripted.data(source) == data
+
+
+def test_abort_of_a_completed_upload_keeps_its_object_and_other_uploads(scripted):
+    bucket = scripted.bucket("b")
+    other = scripted.begin(bucket, "key", 1)
+    upload = scripted.begin(bucket, "key", 1, 2)
+    scripted.complete(upload)
+    blobs = scripted.collect_garbage()
+    scripted.apply(c.AbortUpload, **upload)
+    assert scripted.collect_garbage() == blobs
+    assert scripted.column("SELECT id FROM uploads") == [other["upload"]]
+
+
+def test_blob_with_a_token_is_never_garbage(scripted):
+    """Its name belongs to the object or part that has replaced it in the cloud."""
+    bucket = scripted.bucket("b")
+    upload = scripted.begin(bucket, "key")
+    for token in ("first", "second"):
+        content = c.Content(size=SIZE, blob="b/key", token=token)
+        scripted.put(bucket, "key", content=content)
+        scripted.apply(c.CommitPart, **upload, number=1, content=content, etag="part")
+    scripted.apply(c.AbortUpload, **upload)
+    assert scripted.rows("SELECT * FROM garbage") == []
+
+
+def test_forget_garbage_keeps_used_bytes_and_other_garbage(scripted):
+    bucket = scripted.bucket("b")
+    scripted.put(bucket, "key")
+    content = scripted.content(inline=True)
+    scripted.put(bucket, "key", content=content)
+    scripted.apply(c.ForgetGarbage, blobs=(content.blob,))
+    assert scripted.collect_garbage() == {content.blob}
+
+
+def test_repair_overwrites_only_damaged_and_missing_inline_bytes(scripted):
+    bucket = scripted.bucket("b")
+    for name in ("intact", "damaged", "missing"):
+        scripted.put(bucket, name, content=c.Content(size=3, blob=name, data=b"old"))
+    scripted.put(bucket, "file", content=c.Content(size=3, blob="file"))
+    scripted.rows("UPDATE inline SET data = x'00' WHERE blob = 'damaged'")
+    scripted.rows("DELETE FROM inline WHERE blob = 'missing'")
+    names = ("intact", "damaged", "missing", "file", "unused")
+    scripted.apply(MendInline, blobs=dict.fromkeys(names, b"new"))
+    stored = dict(scripted.rows("SELECT blob, data FROM inline"))
+    assert stored == {"intact": b"old", "damaged": b"new", "missing": b"new"}
