@@ -21,6 +21,7 @@ from bleepstore.sqlite.integrity import DAMAGED_METADATA, record_damage
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault, Unavailable
+from bleepstore.storage.disk_files import sync_folder
 
 from bleepstore_metadata_raft.cluster_status import ask_status
 from bleepstore_metadata_raft.database_check import DamageFound, check_database, is_damaged
@@ -78,6 +79,8 @@ def keep_replaced(database: Path) -> None:
     try:
         _copy(database, partial)
         partial.replace(kept)
+        # If a power failure undid the rename, the next start would delete the file as an incomplete copy.
+        sync_folder(kept.parent)
     except (sqlite3.Error, OSError) as error:
         partial.unlink(missing_ok=True)
         log.warning("the metadata of this node is replaced, and no copy can be kept: %s", error)

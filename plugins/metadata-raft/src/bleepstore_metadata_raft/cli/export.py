@@ -19,6 +19,7 @@ from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, BlobMissing
+from bleepstore.storage.disk_files import sync_folder
 from bleepstore.terminal import (
     DONE,
     CommandFailed,
@@ -85,14 +86,22 @@ async def _export(options: Namespace, directory: Path) -> None:
         with contextlib.closing(sqlite3.connect(copy)) as connection:
             leave_cluster(connection, store_id)
             precautions = after_restore(connection)  # the cluster continues with its jobs and events
-        copy.replace(database)
-        shutil.rmtree(incoming)
+        _move_into_place(copy, database)
         text = f"{directory}: ready for a single server with metadata.engine: sqlite"
         print_outcome({"directory": str(directory)}, text, *precautions.lines(), as_json=options.json)
 
 
+def _move_into_place(copy: Path, database: Path) -> None:
+    """Replace the empty database durably, and remove the folder of the copy."""
+    copy.replace(database)
+    sync_folder(database.parent)
+    shutil.rmtree(copy.parent)
+
+
 async def _fetch_files(copy: Path, disk: SpreadBackend, line: Line) -> bool:
     """Copy the files of the database that the disk lacks. Returns whether all were found."""
+    # This deletes the unfinished file of a run that was killed. Otherwise it would count as copied.
+    await disk.backend.abandoned()
     fetched, names = 0, set(await disk.backend.names(ENDINGS))
     scan = Scan(copy)
     try:
