@@ -21,6 +21,7 @@ from bleepstore.storage.disk_files import (
 )
 
 from tests.support.repository import ROOT
+from tests.support.synced_files import SyncedFiles
 
 
 def failing(number):
@@ -139,3 +140,30 @@ def test_written_file_is_private_or_like_the_old_one(tmp_path):
     path.chmod(0o640)
     write_file(path, b"second", like=path.stat())
     assert (stat.S_IMODE(path.stat().st_mode), path.read_bytes()) == (0o640, b"second")
+
+
+@pytest.mark.parametrize("replace", [True, False])
+def test_written_file_and_its_new_folders_survive_a_power_failure(tmp_path, monkeypatch, replace):
+    synced = SyncedFiles(monkeypatch, tmp_path)
+    path = tmp_path / "existing/new/deep/key"
+    (tmp_path / "existing").mkdir()  # by a start that was interrupted before its sync
+    disk_files.make_folder(path.parent)
+    write_file(path, b"content", replace=replace)
+    assert synced.read(path) == b"content"
+
+
+def test_write_replaces_a_file_completely_despite_short_writes(tmp_path, monkeypatch):
+    path = tmp_path / "key"
+    path.write_bytes(b"old")
+    write = os.write
+    monkeypatch.setattr(os, "write", lambda file, data: write(file, data[:2]))
+    write_file(path, b"new content")
+    assert path.read_bytes() == b"new content"
+
+
+def test_sync_with_attributes_does_not_use_fdatasync(monkeypatch):
+    synced = []
+    monkeypatch.delattr(fcntl, "F_FULLFSYNC", raising=False)
+    monkeypatch.setattr(os, "fsync", synced.append)
+    disk_files.sync_file(-1, attributes=True)
+    assert synced == [-1]

@@ -59,7 +59,6 @@ async def test_open_folder_of_drafts_is_not_used_until_the_remedy_has_run(share,
     assert not folder_problems.find(share.backend.folder)
 
 
-@pytest.mark.full
 async def test_folder_of_drafts_is_mended_if_it_is_empty_or_was_only_readable(share):
     folder = share.bucket / ".bleepstore-tmp"
     folder.mkdir()
@@ -71,7 +70,6 @@ async def test_folder_of_drafts_is_mended_if_it_is_empty_or_was_only_readable(sh
     assert folder.stat().st_mode & 0o777 == 0o700
 
 
-@pytest.mark.full
 async def test_draft_is_not_published_if_its_folder_was_opened_during_the_write(share):
     with pytest.raises(AccessRefused):  # noqa: PT012 - the change must come between two steps
         async with share.sealed("k") as staged:
@@ -80,7 +78,6 @@ async def test_draft_is_not_published_if_its_folder_was_opened_during_the_write(
     assert share.names() == []
 
 
-@pytest.mark.full
 async def test_file_system_without_modes_causes_one_warning(share, monkeypatch, caplog):
     def open_to_all(file, fstat=os.fstat):
         found = fstat(file)
@@ -126,7 +123,6 @@ async def test_each_write_reaches_a_folder_on_another_branch(share):
     assert [name for name in share.names() if name != "d"] == ["a", "a/k", "a/parts", "c", "c/copy"]
 
 
-@pytest.mark.full
 @pytest.mark.usefixtures("branches")
 async def test_stray_that_another_user_has_replaced_is_not_published(share):
     await share.put("k")
@@ -137,7 +133,6 @@ async def test_stray_that_another_user_has_replaced_is_not_published(share):
     assert (share.bucket / "k").read_bytes() == b"ours"
 
 
-@pytest.mark.full
 async def test_stray_of_a_killed_server_is_hidden_and_removed(share, monkeypatch):
     stray = share.write(f"a/{STRAY}")
     assert await share.scan() == []
@@ -149,7 +144,6 @@ async def test_stray_of_a_killed_server_is_hidden_and_removed(share, monkeypatch
         await share.backend.delete_bucket("b")
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("mode", [0o500, 0o555])
 async def test_folder_of_drafts_that_the_server_cannot_write_is_corrected(share, mode):
     (folder := share.bucket / ".bleepstore-tmp").mkdir(mode)
@@ -157,7 +151,6 @@ async def test_folder_of_drafts_that_the_server_cannot_write_is_corrected(share,
     assert folder.stat().st_mode & 0o777 == 0o700
 
 
-@pytest.mark.full
 async def test_read_only_mount_of_a_writable_server_is_a_problem(share, monkeypatch):
     assert not folder_problems.find(share.backend.folder)
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 8 + (os.ST_RDONLY, 255)))

@@ -19,7 +19,7 @@ def replace_by_copy(share, *without):
     return away
 
 
-@pytest.mark.parametrize("restart", ["no", "yes", pytest.param("from 0.5", marks=pytest.mark.full)])
+@pytest.mark.parametrize("restart", ["no", "yes", "from 0.5"])
 async def test_leftovers_below_the_mount_point_are_not_served(share, restart):
     blob = await share.put("a/k")
     await share.scan()
@@ -43,7 +43,6 @@ async def test_leftovers_below_the_mount_point_are_not_served(share, restart):
     assert await share.read(blob) == b"ours"
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("emptied", ["no", "by a client", "before a scan", "and accepted"])
 async def test_folder_with_another_inode_is_served_if_it_has_lost_no_files(share, emptied):
     await share.put("a/k")
@@ -63,7 +62,6 @@ async def test_folder_with_another_inode_is_served_if_it_has_lost_no_files(share
     assert await share.scan() == ["a/k"] * (emptied == "no") + ["new"]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("has_files", [False, True])
 async def test_folder_that_is_no_longer_a_mount_is_served_only_with_files(share, monkeypatch, has_files):
     if has_files:
@@ -97,7 +95,6 @@ async def test_stray_file_below_the_mount_point_is_not_served_until_it_is_accept
     assert await share.scan() == [stray]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     "change", ["new dates", "one branch left", "renewed by clients", "renewed by a round"]
 )
@@ -124,7 +121,6 @@ async def test_copy_of_a_folder_whose_files_have_changed_is_served(share, change
     await share.put("new")
 
 
-@pytest.mark.full
 async def test_edits_do_not_rewrite_the_record(share, monkeypatch):
     await share.put("k")
     await share.backend.scan_buckets()

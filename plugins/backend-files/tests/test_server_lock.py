@@ -50,7 +50,6 @@ async def test_folder_that_is_unmounted_after_the_check_gets_no_lock_file(share,
     assert list(share.root.rglob("*")) == [share.root / "empty"]
 
 
-@pytest.mark.full
 async def test_server_refuses_writes_if_another_has_the_folder_after_a_remount(share, tmp_path):
     await share.put("k")
     shutil.copytree(share.root.rename(tmp_path / "away"), share.root)
@@ -62,7 +61,6 @@ async def test_server_refuses_writes_if_another_has_the_folder_after_a_remount(s
     await share.put("new")
 
 
-@pytest.mark.full
 async def test_folder_without_a_mark_is_locked_in_a_bucket(share, tmp_path, monkeypatch):
     share.bucket = share.root if share.as_bucket else share.bucket.rename(share.root / "bucket")
     share.write("k")
@@ -78,7 +76,6 @@ async def test_folder_without_a_mark_is_locked_in_a_bucket(share, tmp_path, monk
     assert not (share.root / ".bleepstore").exists()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("code", [errno.ENOLCK, errno.ENOTSUP])
 async def test_file_system_without_locks_causes_one_warning(share, monkeypatch, caplog, code):
     def flock(file, kind, original=fcntl.flock):

@@ -7,7 +7,10 @@ from typing import Any
 
 import pytest
 from bleepstore.storage import Blob
+from bleepstore_backend_local import backend
 from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.disks.commands import adding
+from bleepstore_backend_local.disks.moving import disk_content, drain
 
 pytest.register_assert_rewrite("bleepstore.testing.storage", "bleepstore.testing.plugin_hygiene")
 
@@ -23,6 +26,21 @@ def root(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
+def few_folders(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Blobs can be only in the folders 00 to 03. Creating and listing all 256 is slower than most tests."""
+    monkeypatch.setattr(backend, "FOLDERS", 4)
+    endings = (0, 1, 2, 3, 0xFF)  # a further disk without the last folder counts as missing
+    monkeypatch.setattr(adding, "ENDINGS", endings)
+    for module in (disk_content, drain):
+        monkeypatch.setattr(module, "FOLDERS", [module.FOLDERS[ending] for ending in endings])
+
+
+def new_name() -> str:
+    """A name for a blob that is valid with ``few_folders``."""
+    return secrets.token_hex(15) + "00"
+
+
+@pytest.fixture
 async def storage(root: Path) -> AsyncIterator[LocalBackend]:
     """A started backend."""
     from bleepstore.testing.storage import STORE
@@ -34,9 +52,10 @@ async def storage(root: Path) -> AsyncIterator[LocalBackend]:
 
 
 @pytest.fixture
-def put(storage: LocalBackend) -> Callable[[bytes], Awaitable[Blob]]:
+def put(storage: LocalBackend, request: pytest.FixtureRequest) -> Callable[[bytes], Awaitable[Blob]]:
     async def put(data: bytes) -> Blob:
-        staged = await storage.stage(secrets.token_hex(16))
+        name = new_name() if "few_folders" in request.fixturenames else secrets.token_hex(16)
+        staged = await storage.stage(name)
         await staged.write(data)
         blob = await staged.publish()
         await staged.settle()

@@ -253,7 +253,7 @@ def is_killed_at(step, monkeypatch, work, *arguments):
     return False
 
 
-@pytest.mark.full
+@pytest.mark.ci
 def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_repeated(tmp_path, monkeypatch):
     for step in itertools.count():
         root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")
@@ -267,7 +267,7 @@ def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_rep
     assert step > 10
 
 
-@pytest.mark.full
+@pytest.mark.ci
 def test_forget_that_is_killed_at_any_step_leaves_a_store_that_opens(tmp_path, monkeypatch):
     for step in itertools.count():
         root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")

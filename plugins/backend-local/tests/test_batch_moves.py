@@ -15,7 +15,7 @@ from tests.support.waiting import async_wait_for
 from . import test_file_moves
 from .test_file_moves import STEPS
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
 
 store = test_file_moves.store
 
@@ -70,7 +70,6 @@ async def test_batch_next_to_clients_keeps_its_size_and_pauses_once(store, small
     assert (len(list(store.root.glob("tmp/*"))), pace.await_count) == (len(small), 1)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
 async def test_delete_at_each_step_of_batch_affects_only_its_blob(store, small, storage, gate, read, step):
     paused = gate(*step)
@@ -82,7 +81,6 @@ async def test_delete_at_each_step_of_batch_affects_only_its_blob(store, small, 
     await assert_moved(store, read, small)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS[:4], ids=lambda step: step[1])
 async def test_cancelled_drain_leaves_a_batch_on_its_disk(store, small, gate, step):
     sources, paused = store.files(), gate(*step)
@@ -94,7 +92,6 @@ async def test_cancelled_drain_leaves_a_batch_on_its_disk(store, small, gate, st
     assert sorted(store.files()) == sorted(sources)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("fault", ["wrong write", "wrong read", "in use"])
 async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store, small, monkeypatch, fault):
     content, real_write, real_read = small[2].name.encode(), open_files.write_all, os.pread
@@ -119,7 +116,6 @@ async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store,
     assert not store.storage.path(small[2].name).exists()
 
 
-@pytest.mark.full
 async def test_batch_on_slow_disk_has_one_call_for_each_step(store, small, storage, read, monkeypatch):
     calls, change = [], storage.change
     monkeypatch.setattr(open_files, "CALL_SHARE", 0)
@@ -129,7 +125,6 @@ async def test_batch_on_slow_disk_has_one_call_for_each_step(store, small, stora
     await assert_moved(store, read, small)
 
 
-@pytest.mark.full
 async def test_batch_with_damaged_earlier_copy_keeps_the_good_content(store, small, read):
     store.storage.path(small[1].name).write_bytes(b"damaged")
     await store.start()

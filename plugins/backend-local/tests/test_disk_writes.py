@@ -5,7 +5,6 @@ import errno
 import fcntl
 import os
 import random
-import secrets
 import threading
 from collections import Counter
 from dataclasses import replace
@@ -24,7 +23,9 @@ from bleepstore_backend_local.disks.database_room import kept_for_database, need
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.free_space import Usage
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+from .conftest import new_name
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
 
 MIB = 1024 * 1024
 SIZE = 1000 * MIB
@@ -140,7 +141,7 @@ def direct(storage, root):
 
 
 def stage(storage, size=None, **options):
-    return storage.stage(secrets.token_hex(16), size=size, **options)
+    return storage.stage(new_name(), size=size, **options)
 
 
 async def send(staged, way="write", pieces=PIECES):
@@ -170,7 +171,6 @@ async def test_new_file_goes_to_smallest_share_and_not_to_most_free_bytes(storag
     assert disks.files() == {"third": 1}
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("change", [{"free": MIB, "used": 0}, {"free_inodes": 15}, {"is_read_only": True}])
 async def test_least_full_disk_is_skipped_if_it_cannot_take_the_file(storage, disks, change):
     disks.changes["second"] = change
@@ -178,7 +178,6 @@ async def test_least_full_disk_is_skipped_if_it_cannot_take_the_file(storage, di
     assert disks.files() == {"third": 1}
 
 
-@pytest.mark.full
 async def test_folders_of_one_file_system_take_turns(storage, disks, put):
     disks.changes = {name: {"file_system": 7} for name in disks.folders}
     for _ in range(6):
@@ -186,7 +185,6 @@ async def test_folders_of_one_file_system_take_turns(storage, disks, put):
     assert disks.files() == {"first": 2, "second": 2, "third": 2}
 
 
-@pytest.mark.full
 async def test_writes_in_flight_count_as_used_until_they_are_discarded(storage, disks, put):
     disks.free["third"] = 880 * MIB
     writes = [await stage(storage, 10 * MIB) for _ in range(50)]
@@ -197,7 +195,6 @@ async def test_writes_in_flight_count_as_used_until_they_are_discarded(storage, 
     assert not any(space.promised for space in spaces)
 
 
-@pytest.mark.full
 async def test_write_does_not_wait_for_disk_that_hangs(storage, disks, put, monkeypatch):
     await put(b"data")
     answer = threading.Event()
@@ -229,7 +226,6 @@ async def test_write_without_room_is_unavailable_if_a_disk_is_missing(storage, d
         await stage(storage, 600 * MIB)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("way", ["write", "unverified", "whole"])
 @pytest.mark.parametrize(
     ("operation", "number", "after"),
@@ -293,14 +289,12 @@ async def test_failure_after_direct_writes_continues_on_next_disk(
     assert (calls["second"], set(written), disks.files()) == (1, {"second", "third"}, {"third": 1})
 
 
-@pytest.mark.full
 async def test_direct_write_continues_if_the_next_disk_fails_during_the_copy(storage, direct, disks, read):
     calls = disks.fail_directly(errno.EIO, "second", "third", after=1)
     assert await read(await send(await stage(storage), pieces=UNEVEN)) == DATA
     assert (calls["second"], calls["third"], disks.files()) == (2, 2, {"first": 1})
 
 
-@pytest.mark.full
 async def test_direct_write_that_all_disks_refuse_leaves_nothing(storage, direct, disks, in_flight):
     disks.fail_directly(errno.ENOSPC, *disks.folders, after=1)
     with pytest.raises(OutOfSpace):
@@ -308,7 +302,6 @@ async def test_direct_write_that_all_disks_refuse_leaves_nothing(storage, direct
     assert (disks.files(), in_flight()) == ({}, [])
 
 
-@pytest.mark.full
 async def test_direct_write_keeps_its_tail_when_it_takes_space_of_database(storage, direct, disks, read):
     disks.free = {"first": needed_by_database(SIZE) + 3 * MIB, "second": 0, "third": 0}
     calls = disks.fail_directly(0, after=0)
@@ -316,21 +309,18 @@ async def test_direct_write_keeps_its_tail_when_it_takes_space_of_database(stora
     assert calls == {"first": 3}
 
 
-@pytest.mark.full
 async def test_write_continues_if_the_trailer_has_no_room(storage, disks, read):
     disks.fail("write_all", errno.ENOSPC, "second", after=len(PIECES))
     assert await read(await send(await stage(storage))) == DATA
     assert disks.files() == {"third": 1}
 
 
-@pytest.mark.full
 async def test_write_continues_if_the_next_disk_fails_during_the_copy(storage, disks, read):
     disks.fail("write_all", errno.ENOSPC, "second", "third", after=1)
     assert await read(await send(await stage(storage))) == DATA
     assert disks.files() == {"first": 1}
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("number", "fault"), [(errno.ENOSPC, OutOfSpace), (errno.EIO, Unavailable)])
 @pytest.mark.parametrize("way", ["write", "whole"])
 async def test_write_that_all_disks_refuse_leaves_nothing(storage, disks, in_flight, number, fault, way):
@@ -340,7 +330,6 @@ async def test_write_that_all_disks_refuse_leaves_nothing(storage, disks, in_fli
     assert (disks.files(), in_flight()) == ({}, [])
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", ["first", "second"])
 async def test_write_leaves_disk_whose_drain_began_after_the_choice(storage, disks, name):
     disks.free |= {"second": 100 * MIB, name: 900 * MIB}
@@ -358,7 +347,6 @@ async def test_write_leaves_disk_that_was_unmounted_after_the_choice(storage, di
     assert not list(disks.folders["second"].iterdir())
 
 
-@pytest.mark.full
 async def test_bytes_that_a_failed_sync_lost_are_not_copied(storage, disks, monkeypatch):
     def lose_page(file):
         os.pwrite(file, bytes(4096), 0)
@@ -391,7 +379,6 @@ async def test_failing_journal_is_not_blamed_on_a_disk(storage, disks, put):
     assert not any(space.write_fault for space in storage.disk_set().spaces.values())
 
 
-@pytest.mark.full
 async def test_discard_after_cancelled_move_removes_both_files(storage, disks, in_flight, monkeypatch):
     disks.fail("write_all", errno.ENOSPC, "second", after=2)
     failing, copying, proceed = staging.write_all, threading.Event(), threading.Event()
@@ -413,7 +400,6 @@ async def test_discard_after_cancelled_move_removes_both_files(storage, disks, i
     assert (disks.files(), in_flight()) == ({}, [])
 
 
-@pytest.mark.full
 async def test_files_leave_space_of_database_while_another_disk_has_room(storage, disks, read):
     disks.free["first"] = needed_by_database(SIZE) + 3 * MIB
     disks.changes["first"] = {"used": 0}

@@ -5,7 +5,6 @@ import contextlib
 import errno
 import os
 import random
-import secrets
 import shutil
 from dataclasses import replace
 from types import SimpleNamespace
@@ -27,7 +26,9 @@ from bleepstore_backend_local.disks.moving.server_task import move_files, waitin
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+from .conftest import new_name
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
 
 DATA = random.Random(1).randbytes(2 * 1024 * 1024 + 17)
 STEPS = [
@@ -59,7 +60,7 @@ class Store:
         self.set_states("active", "draining")
 
     async def write(self, target=None):
-        staged = await self.storage.stage(secrets.token_hex(16), target=target)
+        staged = await self.storage.stage(new_name(), target=target)
         await staged.write(DATA)
         return staged
 
@@ -99,8 +100,7 @@ def damage(path, at=70_000):
 
 
 @pytest.fixture
-async def store(storage, root, monkeypatch):
-    monkeypatch.setattr(drain, "_sync_if_present", lambda _: None)  # 257 syncs for each test
+async def store(storage, root):
     store = Store(storage, root)
     await store.prepare()
     yield store
@@ -117,7 +117,6 @@ async def test_move_keeps_content_label_and_time(store, storage, read, in_flight
     assert await read(store.blob) == DATA
 
 
-@pytest.mark.full
 async def test_move_syncs_in_order_even_if_the_store_does_not(store, storage, monkeypatch):
     storage.durable, steps = False, []
 
@@ -136,7 +135,6 @@ async def test_move_syncs_in_order_even_if_the_store_does_not(store, storage, mo
     assert [step for step in steps if step in expected] == expected
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
 async def test_blob_is_readable_at_each_step_and_stays_deleted(store, storage, gate, read, in_flight, step):
     paused = gate(*step)
@@ -150,7 +148,6 @@ async def test_blob_is_readable_at_each_step_and_stays_deleted(store, storage, g
     assert (store.state, store.files(), in_flight()) == ("drained", [], [])
 
 
-@pytest.mark.full
 async def test_move_of_deleted_blob_keeps_a_new_file_of_the_same_name(store, storage, gate, read):
     paused = gate(OpenFile, "is_published")
     store.start()
@@ -164,7 +161,6 @@ async def test_move_of_deleted_blob_keeps_a_new_file_of_the_same_name(store, sto
     assert await read(store.blob) == DATA
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
 async def test_unmount_at_each_step_loses_nothing_and_the_drain_continues(store, storage, gate, read, step):
     paused = gate(*step)
@@ -182,7 +178,6 @@ async def test_unmount_at_each_step_loses_nothing_and_the_drain_continues(store,
     assert await read(store.blob) == DATA
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS[:4], ids=lambda step: step[1])
 async def test_cancelled_drain_leaves_the_file_on_its_disk(store, gate, step):
     paused = gate(*step)
@@ -194,7 +189,6 @@ async def test_cancelled_drain_leaves_the_file_on_its_disk(store, gate, step):
     assert (store.state, store.files()) == ("active", [store.source])
 
 
-@pytest.mark.full
 async def test_good_copy_of_an_interrupted_move_is_used(store):
     shutil.copy(store.source, store.copy)
     with store.copy.open("rb") as earlier:
@@ -203,7 +197,6 @@ async def test_good_copy_of_an_interrupted_move_is_used(store):
     assert store.files() == [store.copy]
 
 
-@pytest.mark.full
 async def test_damaged_and_unfinished_copies_are_replaced(store, read):
     shutil.copy(store.source, store.copy)
     damage(store.copy)
@@ -213,7 +206,6 @@ async def test_damaged_and_unfinished_copies_are_replaced(store, read):
     assert await read(store.blob) == DATA
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("at", [70_000, len(DATA) + 140])
 async def test_damaged_file_moves_as_it_is(store, storage, at):
     damage(store.source, at)
@@ -224,7 +216,6 @@ async def test_damaged_file_moves_as_it_is(store, storage, at):
         await storage.verify(store.blob)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("fault", ["wrong write", "wrong read", "failed sync"])
 async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, read, monkeypatch, fault):
     real_write, real_read, reads = open_files.write_all, os.pread, []
@@ -254,7 +245,6 @@ async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, rea
     assert await read(store.blob) == DATA
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("is_published", [False, True])
 @pytest.mark.parametrize("is_committed", [False, True])
 async def test_drain_waits_for_the_end_of_a_write(store, is_published, is_committed):
@@ -275,7 +265,6 @@ async def test_drain_waits_for_the_end_of_a_write(store, is_published, is_commit
     assert all(path.is_relative_to(store.root) for path in store.files())
 
 
-@pytest.mark.full
 async def test_file_from_a_short_cancellation_is_not_left_on_the_drained_disk(store, gate):
     paused = gate(drain, "files_outside_folders")
     store.start()
@@ -288,7 +277,6 @@ async def test_file_from_a_short_cancellation_is_not_left_on_the_drained_disk(st
     assert (store.state, store.files()) == ("drained", [store.copy])
 
 
-@pytest.mark.full
 async def test_move_works_without_room_for_the_journal(store, storage, monkeypatch):
     def full(_):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -329,7 +317,7 @@ def is_lock_free(root):
         return is_mover
 
 
-@pytest.mark.parametrize("remover", ["move", pytest.param("scrub", marks=pytest.mark.full)])
+@pytest.mark.parametrize("remover", ["move", "scrub"])
 async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gate, read, remover):
     shutil.copy(store.source, store.copy)
     removing = gate(storage.disk_set().further[0].remover, "remove")
@@ -345,7 +333,6 @@ async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gat
     assert (store.files(), await read(store.blob)) == ([store.copy], DATA)
 
 
-@pytest.mark.full
 async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store, storage, gate):
     shutil.copy(store.source, store.copy)
     disks = storage.disk_set()
@@ -365,7 +352,6 @@ async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store
     assert (store.files(), list(waiting_drains(disks))) == ([store.source], [])
 
 
-@pytest.mark.full
 async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, storage, monkeypatch):
     disk, freed = storage.disk_set().further[0], asyncio.Event()
     monkeypatch.setattr(disk, "disk_timeout", 0.01)
@@ -378,7 +364,6 @@ async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, st
     assert store.state == "drained"
 
 
-@pytest.mark.full
 async def test_move_back_waits_for_a_move_that_has_no_journal_entry(store, storage, gate, read, monkeypatch):
     def refuse(_):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

@@ -364,7 +364,6 @@ async def race_with_moves(storage, second, third, root, action):
     return blobs
 
 
-@pytest.mark.full
 async def test_reads_find_files_that_move(storage, second, third, root, read):
     async def read_often(blob):
         assert await asyncio.gather(*(read(blob) for _ in range(4))) == [b"data"] * 4
@@ -372,7 +371,6 @@ async def test_reads_find_files_that_move(storage, second, third, root, read):
     await race_with_moves(storage, second, third, root, read_often)
 
 
-@pytest.mark.full
 async def test_deletes_leave_no_file_that_moves(storage, second, third, root, read):
     blobs = await race_with_moves(storage, second, third, root, lambda blob: storage.delete(blob.name))
     assert not await storage.names(range(256))

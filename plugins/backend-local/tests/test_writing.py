@@ -349,7 +349,7 @@ async def test_a_disk_that_syncs_slowly_does_not_hold_back_readers(storage, put,
     await asyncio.gather(*publishing)
 
 
-@pytest.mark.full
+@pytest.mark.ci
 async def test_writes_that_are_cut_off_hold_nothing(storage, files, in_flight):
     async def write(n: int) -> None:
         staged = await storage.stage(f"{n:032x}")

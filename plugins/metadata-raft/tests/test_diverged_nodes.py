@@ -26,7 +26,6 @@ __all__ = ["nodes"]
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
-@pytest.mark.full
 async def test_node_with_different_metadata_stops_and_reports_it(
     nodes: Any, caplog: pytest.LogCaptureFixture
 ) -> None:

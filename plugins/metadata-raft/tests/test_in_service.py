@@ -16,6 +16,8 @@ from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.node_identity import IdTaken, Removed
 from bleepstore_metadata_raft.roster import Roster
 
+from tests.support.runs.chance import rounds
+
 STEP = 20
 """Milliseconds."""
 
@@ -171,17 +173,17 @@ class Cluster:
                 node.waiting.append((index, serving, entry["since"]))
 
 
-def results(size: int) -> Iterator[Cluster]:
-    for seed in range(12):
+def results(size: int, seeds: int = 12) -> Iterator[Cluster]:
+    for seed in range(seeds):
         cluster = Cluster(seed, size)
         cluster.run(60_000)
         yield cluster
 
 
-@pytest.mark.full
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [2, 3, 5])
 def test_reads_in_service_see_every_answered_write(size: int) -> None:
-    clusters = list(results(size))
+    clusters = list(results(size, seeds=rounds(2, 12)))
     assert sum(cluster.stale for cluster in clusters) == 0
     assert all(cluster.reads > 1000 for cluster in clusters)
     assert all(cluster.answers > 100 for cluster in clusters)
@@ -438,3 +440,26 @@ def test_copied_disk_that_starts_second_stops() -> None:
     beats(second, "first", mine=False, count=2)  # a dead run may have proposed two beats before it died
     with pytest.raises(IdTaken, match="a copy of this node's disk"):
         beats(second, "first", mine=False, count=1)
+
+
+@pytest.mark.parametrize(
+    ("applied", "is_out", "now", "is_answered"),
+    [
+        (9, False, 0, True),
+        (8, False, 60_000, False),
+        (8, True, in_service.LEASE + in_service.MARGIN, False),
+        (8, True, in_service.LEASE + in_service.MARGIN + 1, True),
+    ],
+)
+def test_write_waits_for_each_node_that_may_serve_reads(
+    applied: int, is_out: bool, now: int, is_answered: bool
+) -> None:
+    roster = Roster()
+    for node in "abc":
+        comes(roster, 1, node, f"{node}:1", node)
+    service = Service("a", "a:1", roster, 0)
+    if is_out:
+        roster.apply(2, {"kind": "out", "node": "c", "disk": "c", "of": "c", "seen": 1})
+    service.process_message("b", 9, now)
+    service.process_message("c", applied, now)
+    assert service.has_all(9, "abc", now) == is_answered

@@ -221,7 +221,6 @@ async def test_store_of_one_server_becomes_a_cluster(
     assert (await two.object(bucket, "k", data=True)).data == b"bytes"
 
 
-@pytest.mark.full
 async def test_data_of_last_node_works_for_single_server_and_new_cluster(
     nodes: Any, memory_log: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -67,7 +67,7 @@ async def test_copy_is_sent_while_the_client_sends(cluster):
     await async_wait_for(lambda: not cluster[other].names())
 
 
-@pytest.mark.full
+@pytest.mark.ci
 async def test_cancelled_write_leaves_nothing_on_any_node(cluster):
     for turns in range(0, 60, 3):
         staged = await cluster["a"].files.stage(cluster["a"].files.new_name(f"{turns:032x}"))

@@ -68,7 +68,7 @@ async def test_writes_through_the_smallest_node_end_on_their_holders_only(cluste
     )
 
 
-@pytest.mark.full
+@pytest.mark.ci
 async def test_repair_after_new_weights_deletes_no_copy_before_the_holders_have_theirs(cluster, fill, store):
     blobs = await fill(24)
     placement = await arrange(cluster, "xxyz", (1, 2, 2, 3))

@@ -62,7 +62,6 @@ async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(clu
     await async_wait_for(lambda: at_home(cluster, blobs))
 
 
-@pytest.mark.full
 async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill, rounds):
     rounds.start("abc")
     await rounds.wait_for_problems()
@@ -76,7 +75,6 @@ async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill
     assert at_home(cluster, blobs)
 
 
-@pytest.mark.full
 async def test_write_with_too_few_copies_is_a_problem_until_the_holder_has_its_copy(
     tmp_path, store, put, monkeypatch
 ):
@@ -118,7 +116,6 @@ async def test_cluster_with_fewer_nodes_than_replicas_has_too_few_copies(cluster
     assert "the cluster has 1 node." in (await rounds.wait_for_problems("too-few-copies"))["too-few-copies"]
 
 
-@pytest.mark.full
 async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster, store, fill, rounds):
     (blob,) = await fill(1)
     (third,) = set("abc") - cluster.having(blob)
@@ -135,7 +132,6 @@ async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster
     await rounds.wait_for_problems()
 
 
-@pytest.mark.full
 async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them_back(
     cluster, fill, put, rounds
 ):
@@ -158,7 +154,6 @@ async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them
     await async_wait_for(lambda: at_home(cluster, blobs))
 
 
-@pytest.mark.full
 async def test_drained_node_keeps_files_if_too_few_other_nodes_remain(cluster, fill, rounds):
     blobs = await fill()
     cluster.tell(draining=("b", "c"))

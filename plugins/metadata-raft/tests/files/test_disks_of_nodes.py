@@ -89,7 +89,7 @@ async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, s
     assert not node.names()
 
 
-@pytest.mark.full
+@pytest.mark.ci
 @pytest.mark.parametrize("is_stopped", [False, True])
 async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_stopped):
     blobs = await fill(24)
@@ -125,7 +125,7 @@ async def test_node_with_a_missing_disk_deletes_its_surplus_copies(cluster, fill
     assert (repair.let_go, repair.count.surplus, cluster[third].names()) == (1, 0, set())
 
 
-@pytest.mark.full
+@pytest.mark.ci
 @pytest.mark.parametrize("drained", [0, 1], ids=["root_dir", "second disk"])
 async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_strangers(cluster, fill, store, drained):
     node = cluster["a"]

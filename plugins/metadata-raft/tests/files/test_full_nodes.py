@@ -90,7 +90,6 @@ async def test_write_goes_to_the_next_nodes_with_room(cluster, put, read, ids):
     assert not cluster["a"].files.copies.marks.all()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("others", ["", "b"], ids=["holder has room", "holder is full"])
 async def test_write_continues_elsewhere_if_the_room_ends_in_its_middle(cluster, put, read, others):
     await cluster.add("d")
@@ -186,7 +185,6 @@ def test_mark_of_a_running_write_never_seems_dead(tmp_path, monkeypatch):
     writing.close()
 
 
-@pytest.mark.full
 async def test_full_holder_moves_one_of_two_copies_in_a_zone_to_its_own_zone(cluster, put, store, rounds):
     bucket, blobs = await store.make_bucket(), []
     for name in held_by(cluster, "a", "b")[:16]:
@@ -259,7 +257,6 @@ async def test_copies_of_a_write_through_a_full_node_are_kept_until_its_process_
     assert not await cluster["a"].files.in_flight_here()
 
 
-@pytest.mark.full
 async def test_repair_keeps_substitutes_quietly_and_moves_them_home(cluster, fill, rounds):
     rounds.start("abc")
     with full(cluster, "b"):
@@ -278,7 +275,6 @@ async def test_repair_keeps_substitutes_quietly_and_moves_them_home(cluster, fil
     await async_wait_for(lambda: at_home(cluster, blobs))
 
 
-@pytest.mark.full
 async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(cluster, fill, rounds):
     await cluster.add("d")
     blobs = await fill(48)
@@ -290,7 +286,6 @@ async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(
     await gone.files.stop()
 
 
-@pytest.mark.full
 async def test_files_have_too_few_copies_while_no_node_has_room(cluster, fill, rounds):
     blobs = await fill()
     rounds.start("ab")
@@ -303,7 +298,6 @@ async def test_files_have_too_few_copies_while_no_node_has_room(cluster, fill, r
     await gone.files.stop()
 
 
-@pytest.mark.full
 async def test_drain_ends_although_a_new_holder_is_full(cluster, fill, rounds):
     await cluster.add("d")
     blobs = await fill(48)
@@ -315,7 +309,6 @@ async def test_drain_ends_although_a_new_holder_is_full(cluster, fill, rounds):
         assert all(len(cluster.having(blob)) == 2 for blob in blobs)
 
 
-@pytest.mark.full
 async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill, rounds):
     (blob,) = await fill(1)
     rounds.start("abc")

@@ -52,7 +52,6 @@ async def test_incomplete_copy_of_dead_process_is_replaced(cluster, store, fill)
     assert not node.disk.temporary(blob.name).exists()
 
 
-@pytest.mark.full
 async def test_blobs_move_to_a_new_member_and_back_when_it_is_removed(cluster, store, fill, read):
     blobs = await fill(24)
     content = {blob.name: await read(cluster["a"], blob) for blob in blobs}
@@ -70,7 +69,6 @@ async def test_blobs_move_to_a_new_member_and_back_when_it_is_removed(cluster, s
     await gone.files.stop()
 
 
-@pytest.mark.full
 async def test_node_keeps_a_copy_until_all_holders_have_theirs(cluster, store, fill, put):
     (blob,) = await fill(1)
     (third,) = set("abc") - cluster.having(blob)
@@ -100,7 +98,6 @@ async def test_two_nodes_never_rely_on_each_other(cluster, store, fill):
         assert await one.files.client.ask(two.membership.me, "POST", "/held", question) == held
 
 
-@pytest.mark.full
 async def test_deleted_objects_leave_no_file_on_any_node(cluster, store, fill):
     blobs = await fill()
     for number in range(len(blobs)):
@@ -112,7 +109,6 @@ async def test_deleted_objects_leave_no_file_on_any_node(cluster, store, fill):
     assert [node.names() for node in cluster.nodes.values()] == [set()] * 3
 
 
-@pytest.mark.full
 async def test_file_without_object_is_moved_to_trash_if_no_node_has_it_in_flight(cluster, store):
     """Until its write is committed, a copy on another node belongs to no object."""
     await store.make_bucket()
@@ -138,7 +134,6 @@ async def test_file_without_object_is_moved_to_trash_if_no_node_has_it_in_flight
     assert (cluster[other].root / "trash" / blob.name).exists()
 
 
-@pytest.mark.full
 async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store, fill):
     blob = next(blob for blob in await fill() if "a" in cluster.having(blob))
     work = asyncio.create_task(RepairSchedule(cluster["a"].files, store.engine).run())
@@ -150,7 +145,6 @@ async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store,
     await asyncio.wait((work,))
 
 
-@pytest.mark.full
 async def test_rows_are_compared_in_batches(cluster, store, fill, monkeypatch):
     monkeypatch.setattr(room, "BATCH", 2)
     monkeypatch.setattr(room, "SLICE", 1)
@@ -174,7 +168,6 @@ async def test_repair_on_node_that_is_not_a_member_changes_nothing(cluster, stor
     assert len(blobs) > len(names) > 0
 
 
-@pytest.mark.full
 async def test_files_of_a_removed_node_get_their_second_copy_at_once(cluster, store, fill):
     blobs = await fill()
     works = [RepairSchedule(cluster[id].files, store.engine) for id in "ab"]

@@ -1,0 +1,79 @@
+"""A write is acknowledged if and only if ``storage.sync`` nodes have a durable copy."""
+
+import os
+
+import pytest
+from bleepstore.storage import Damaged, StorageFault, Unavailable
+from bleepstore_backend_local.blobs.staging import LocalStaged
+
+from .conftest import Cluster
+from .test_full_nodes import full, held_by
+from .test_surplus_copies import BLOB, store_copies
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.mark.parametrize("writer", ["holder", "draining", "full"])
+@pytest.mark.parametrize(
+    ("sync", "failing"), [(1, "abc"), (2, "b"), (2, "bc"), (2, "a"), (2, "ab"), (3, ""), (3, "c")]
+)
+async def test_write_succeeds_only_with_enough_copies(tmp_path, put, monkeypatch, writer, sync, failing):
+    publish = LocalStaged.publish
+
+    async def publish_or_fail(staged):
+        if any(staged._backend is cluster[id].disk for id in failing):
+            raise Unavailable("the sync has failed")
+        return await publish(staged)
+
+    monkeypatch.setattr(LocalStaged, "publish", publish_or_fail)
+    cluster = Cluster(tmp_path)
+    await cluster.add("a", "b", "c", sync=sync, replicas=max(sync, 2))
+    name = held_by(cluster, *"abc"[: max(sync, 2)])[0]
+    if writer == "draining":
+        cluster.tell(draining=("a",))
+    without_space = "a" if writer == "full" else ""
+    working = set("abc").difference(failing, without_space)
+    try:
+        with full(cluster, without_space):
+            if len(working) >= sync:
+                blob = await put(cluster["a"], b"data", name=name)
+                assert len(cluster.having(blob)) >= sync
+            else:
+                with pytest.raises(StorageFault):
+                    await put(cluster["a"], b"data", name=name)
+                assert not any(node.names() for node in cluster.nodes.values())
+    finally:
+        await cluster.stop()
+
+
+async def test_copy_whose_source_fails_in_the_middle_is_not_stored(cluster):
+    staged = await cluster["a"].disk.stage(BLOB.name)
+    blob = await staged.publish_whole(bytes(2_000_000), lambda: None)
+    with cluster["a"].path(blob).open("r+b") as file:
+        file.seek(blob.size - 1)
+        file.write(b"x")
+    copy = await cluster["a"].files.copies.send(blob, cluster["b"].membership.me)
+    assert not copy.is_durable
+    assert cluster.having(blob) == {"a"}
+
+
+async def test_copy_that_outgrows_the_free_space_is_not_acknowledged(cluster):
+    copy = cluster["a"].files.copies.new(cluster["b"].membership.me, BLOB.name, None, None)
+    with full(cluster, "b", room=1_500_000):
+        await copy.write(bytes(2_000_000))
+        assert not await copy.finish()
+    copy.close()
+    assert not cluster["b"].names()
+
+
+async def test_damaged_copy_stays_until_another_node_can_replace_it(cluster):
+    node = cluster["a"]
+    await store_copies([node])
+    os.truncate(node.path(BLOB), 2)
+    with pytest.raises(Damaged):
+        await node.files.verify(BLOB)
+    assert node.path(BLOB).read_bytes() == b"da"
+    await store_copies([cluster["b"]])
+    await node.files.verify(BLOB)
+    await node.disk.verify(BLOB)
+    assert (node.root / "quarantine" / BLOB.name).read_bytes() == b"da"
