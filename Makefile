@@ -21,7 +21,7 @@ SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests tools 
 # processors busy, because many tests wait for a server. A process without tests takes over tests of the others.
 PYTEST := -m pytest
 JOBS = 3
-REPORT := --verbosity=0 -p tests.support.runs.suite_report
+REPORT := --instafail --durations=10
 PARALLEL = $(REPORT) -n $(JOBS) --dist worksteal
 
 # Continuous integration prints the time of each target.
@@ -36,11 +36,12 @@ help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
 	@echo "make check                                     check format, lint, types and imports"
 	@echo "make format                                    format the code"
-	@echo "make schemas                                   write the generated files: schemas, parts of docs/ and specs/"
-	@echo "make test                                      run the quick tests (aim: 3 minutes)"
-	@echo ".ci/run                                        run the checks, the quick tests and make test-ci (aim: 20 minutes)"
-	@echo "make test-full [SUITE=NAME] [SEED=N]           run all tests, or those of one folder, with all rounds"
+	@echo "make test                                      run the quick tests (aim: 2 minutes)"
+	@echo "make test-full [SUITE=NAME] [SEED=N] [RESUME=1]   run all tests, or those of one suite, with all rounds"
 	@echo
+	@echo "Less often needed:"
+	@echo "make schemas                                   write the generated files: schemas, parts of docs/ and specs/"
+	@echo ".ci/run                                        run make check, make test and make test-ci (aim: 30 minutes)"
 	@echo "make test-ci                                   run the tests of the level ci"
 	@echo "make test-slow                                 run the tests that are not quick and need only Python"
 	@echo "make test-isolated                             run these and the quick ones without the packages for development"
@@ -130,7 +131,8 @@ include tests/release/helm/helm.mk
 include tests/performance/bench.mk
 include tools/manual_site/site.mk
 
-# tests/README.md describes the levels, and tests/support/runs/levels.py has their rule.
+# tests/README.md describes the levels. Quick tests rarely wait, and each further process would collect them again.
+test: JOBS = 2
 test: $(VENV)/.tests
 	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=quick $(OPTIONS)
 
@@ -143,22 +145,13 @@ test-ci test-full: JOBS = 4
 test-ci: $(VENV)/.development $(CI_TOOLS)
 	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=ci $(OPTIONS)
 
-# A suite is a folder in tests/, one of its groups, a plugin, or `core`.
-SUITES := $(patsubst %/,%,$(wildcard tests/*/ $(patsubst %,tests/%/*/,access faults features modes protocol release)))
-SUITE_FOLDERS = $(filter %/$(SUITE),$(SUITES)) $(wildcard plugins/$(SUITE)/tests $(SUITE)/tests)
-NEW_SEED = $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
-
 test-full test-slow test-system test-asgi: export TEST_ROUNDS = all
 
-ifneq ($(SUITE),)
-ifeq ($(strip $(SUITE_FOLDERS)),)
-$(error SUITE=$(SUITE) is none of: core $(filter-out __pycache__,$(notdir $(SUITES) $(wildcard plugins/*))))
-endif
-endif
-
+# The seed is fixed, so that a run does not fail by chance. The weekly workflow passes a new one.
+test-full: export TEST_SEED := $(or $(SEED),$(TEST_SEED),101)
 test-full: $(VENV)/.development $(CI_TOOLS) client-environments $(SPHINX)/.installed $(MISSING_VALGRIND)
-	@export TEST_SEED=$(or $(SEED),$(NEW_SEED)); echo "seed of the property tests: $$TEST_SEED"; \
-		$(BIN)/python $(PYTEST) $(PARALLEL) $(if $(SUITE),$(SUITE_FOLDERS)) $(OPTIONS)
+	@$(BIN)/python -m tests.support.runs.suites --suite="$(SUITE)" $(if $(filter-out 0,$(RESUME)),--resume) \
+		$(BIN)/python $(PYTEST) $(PARALLEL) $(OPTIONS)
 
 test-slow: $(VENV)/.tests
 	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=ci,full -m "not system and not repeated" \

@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  # All tests, with all rounds and new seeds. The log has the seed that repeats a failure.
+  # All tests, with all rounds and a new seed. The log has the command that repeats a failure.
   full:
     runs-on: ubuntu-latest
     timeout-minutes: 240
@@ -25,7 +25,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: make test-full PYTHON=python
+      - run: make test-full PYTHON=python SEED="$GITHUB_RUN_ID"
       - run: make test-terraform PYTHON=python
 
   # If this passes with a version above its limit, the limit can be raised.

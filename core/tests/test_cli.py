@@ -26,7 +26,6 @@ def test_version_is_printed(run):
     assert run("--version") == (0, f"bleepstore {__version__}\n", "")
 
 
-@pytest.mark.ci
 def test_version_option_imports_no_heavy_module():
     heavy = ("asyncio", "uvicorn", "starlette", "yaml", "pluggy", "sqlite3", "importlib_metadata", "awscrt")
     program = (
@@ -88,7 +87,6 @@ def test_error_escapes_arguments(run):
     assert err.endswith("unrecognized arguments: --\\n\\x1b[2Jallowed\n")
 
 
-@pytest.mark.ci
 def test_only_the_requested_command_is_imported():
     program = (
         "import sys; from bleepstore.cli.main import parser_of\n"
@@ -218,7 +216,6 @@ def test_config_schema_prints_defaults(run):
 # --- presign ----------------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
 def test_import_accepts_only_a_source_if_the_file_sets_the_paths(run, empty_folder, monkeypatch):
     """A misspelt source must not become a new store."""
     Path("c.yaml").write_text(
@@ -294,7 +291,6 @@ def test_invalid_option_is_reported_in_one_line(run, option, value, message):
     assert err.count("\n") == 1
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("place", ["file", "file/data", "/proc/no-such"])
 def test_unusable_directory_is_reported_in_one_line(launch, tmp_path, place):
     (tmp_path / "file").write_text("")
@@ -305,7 +301,6 @@ def test_unusable_directory_is_reported_in_one_line(launch, tmp_path, place):
     assert re.fullmatch(rf"bleepstore: {re.escape(place)}\S*: .+\n", server.err)
 
 
-@pytest.mark.ci
 def test_invalid_bucket_name_is_reported_in_one_line(launch):
     server = launch("data", "--bucket", "Bad_Name")
     assert server.process.wait(120) == 2
@@ -316,7 +311,6 @@ def test_invalid_bucket_name_is_reported_in_one_line(launch):
     assert not Path("data").exists()
 
 
-@pytest.mark.ci
 def test_taken_port_is_reported_in_one_line(run):
     import socket
 
@@ -373,7 +367,6 @@ def test_json_option_prints_endpoint_and_keys(launch, tmp_path):
     assert server.end() == 0
 
 
-@pytest.mark.ci
 def test_configured_secret_key_is_not_printed(launch, tmp_path):
     text = "auth: {access_key: it's, secret_key: s3cr3t-x}\nserver: {region: eu-west-1}\n"
     (tmp_path / "c.yaml").write_text(text)
@@ -387,7 +380,6 @@ def test_configured_secret_key_is_not_printed(launch, tmp_path):
     assert server.end() == 0
 
 
-@pytest.mark.ci
 def test_configured_default_keys_serve_other_machines_with_a_warning(launch, tmp_path):
     """Users copy such sample files."""
     (tmp_path / "sample.yaml").write_text(
@@ -400,7 +392,6 @@ def test_configured_default_keys_serve_other_machines_with_a_warning(launch, tmp
     assert server.end() == 0
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     "environ",
     [

@@ -106,7 +106,6 @@ def test_every_time_argument_takes_a_duration(arguments):
         assert times[name].type("1h"), name
 
 
-@pytest.mark.ci
 def test_commands_ask_only_with_confirm():
     reading = {
         path.name
@@ -119,7 +118,6 @@ def test_commands_ask_only_with_confirm():
     assert reading == {"terminal.py"}
 
 
-@pytest.mark.ci
 def test_every_command_without_a_store_names_the_remedy_and_creates_nothing(parsers, run, empty):
     on_store = {
         name: parser
@@ -182,7 +180,6 @@ def test_presign_takes_an_optional_method_and_a_duration(run, empty, words, meth
     assert re.search(r"/bucket/key\?.*X-Amz-Expires=7200", printed["url"])
 
 
-@pytest.mark.ci
 def test_commands_for_files_print_only_json(run, empty):
     def printed(*words):
         code, output, _ = run(*words, "--json")
@@ -197,7 +194,6 @@ def test_commands_for_files_print_only_json(run, empty):
     assert all(Path(file).is_file() for file in printed("plugin", "new", "backend", "mine")["files"])
 
 
-@pytest.mark.ci
 def test_commands_for_a_store_take_a_prefix_and_print_only_json(run, empty):
     def printed(*words):
         code, output, errors = run(*words, "--json")

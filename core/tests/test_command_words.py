@@ -111,7 +111,6 @@ def test_help_names_the_aliases_once(run):
     assert "aliases" not in run("key", "--help")[1] + run("user", "add", "--help")[1]
 
 
-@pytest.mark.ci
 def test_commands_of_plugins_win_over_aliases_and_hints(run, distribution, monkeypatch):
     monkeypatch.syspath_prepend(distribution("wordy", PLUGIN))
     for line, printed in {

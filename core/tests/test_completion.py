@@ -11,7 +11,6 @@ from bleepstore.cli.main import main
 TOOLS = Path(__file__).parents[2] / "tools"
 
 
-@pytest.mark.ci
 def test_generated_files_are_those_of_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
     """The contents may differ in a checkout, because each release generates the files again."""
     monkeypatch.syspath_prepend(str(TOOLS))

@@ -15,8 +15,6 @@ from bleepstore import testing
 
 from tests.support.ports import default_console_port, free_port
 
-pytestmark = pytest.mark.ci
-
 CONSOLE = """
 import asyncio
 import contextlib

@@ -24,7 +24,7 @@ from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, 
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 DEFAULT = ("bleepstore", "bleepstore-secret")
 OWN = ("team", "a secret of the team")
 FOREIGN = "https://evil.example"

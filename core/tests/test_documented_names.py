@@ -9,10 +9,6 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import pytest
-
-pytestmark = pytest.mark.ci
-
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "core" / "src" / "bleepstore"
 PACKAGES = {"bleepstore", *(path.parent.name for path in ROOT.glob("plugins/*/src/*/__init__.py"))}
@@ -69,12 +65,11 @@ def is_there(name: str) -> bool:
     return True
 
 
-@pytest.mark.parametrize("path", TEXTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_names_in_backquotes_are_there(path: Path) -> None:
-    missing = {
-        name: number
-        for number, line in enumerate(path.read_text().splitlines(), 1)
-        for name in NAME.findall(line)
-        if not is_there(name)
-    }
-    assert not missing, "not there, by name and line"
+def test_names_in_backquotes_are_there() -> None:
+    missing = []
+    for path in TEXTS:
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            names = [name for name in NAME.findall(line) if not is_there(name)]
+            if names:
+                missing.append(f"{path.relative_to(ROOT)}:{number}: {', '.join(names)}")
+    assert not missing, "\n".join(missing)

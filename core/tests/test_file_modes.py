@@ -73,7 +73,6 @@ def test_served_store_is_private_and_its_export_as_the_umask_says_below_a_privat
     assert others(modes(server.folder / "new")) == {}
 
 
-@pytest.mark.ci
 @UMASKS
 def test_sample_configuration_is_private(tmp_path, umask):
     bleepstore("config", "init", umask=umask, folder=tmp_path)

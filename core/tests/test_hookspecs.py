@@ -142,7 +142,6 @@ async def test_commands_are_subcommands(monkeypatch, capsys, plugins, tmp_path):
     assert re.search(r"^ +greet +say hello$", capsys.readouterr().out, re.MULTILINE)
 
 
-@pytest.mark.ci
 def test_import_sources_read_their_directories(monkeypatch, capsys, plugins, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("bleepstore.cli.options.discover", lambda *_, **__: plugins)

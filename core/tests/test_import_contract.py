@@ -7,8 +7,6 @@ from bleepstore.app.built_in_names import PACKAGES
 
 from tests.support.repository import ROOT
 
-pytestmark = pytest.mark.ci
-
 MAX_PRIVATE_MODULES = 89
 """Lower it when the list gets shorter. To import a further module, remove another import first."""
 

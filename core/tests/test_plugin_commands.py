@@ -153,7 +153,6 @@ def test_strict_check_fails_with_a_broken_plugin(distribution):
     assert "warning: the server does not start, because a plugin cannot be used" in done.stdout
 
 
-@pytest.mark.ci
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     done = run_with(distribution("shop-old", plugin="broken", module="import no_such_sdk"), "scrub", "data")
     assert done.returncode == 2
@@ -164,7 +163,6 @@ def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     assert error == f"bleepstore: data/metadata.db: {NO_STORE}"
 
 
-@pytest.mark.ci
 def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):
     body = "    def build(self):\n        from bleepstore.native_calls import Calls"
     folder = distribution("shop-old", body, plugin="old", requires_api="(1, 0)")

@@ -57,7 +57,6 @@ def direct_writes(tree: ast.AST) -> Iterator[str]:
             yield "rich"
 
 
-@pytest.mark.ci
 def test_commands_print_only_with_the_terminal_module():
     found = {}
     for path in SOURCES:

@@ -14,8 +14,6 @@ from bleepstore import plugin
 from bleepstore.old_names.renamed_modules import VERSION_1
 from bleepstore.testing.published import PUBLISHED, may_import
 
-pytestmark = pytest.mark.ci
-
 TOOLS = Path(__file__).parents[2] / "tools"
 SOURCES = TOOLS.parent / "core" / "src" / "bleepstore"
 Tree = dict[str, Any]

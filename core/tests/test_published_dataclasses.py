@@ -62,7 +62,6 @@ def test_published_dataclasses_are_compared_and_hashed_by_their_fields():
         assert name in UNHASHABLE or len({instance(cls), instance(cls)}) == 1, name
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("options", [{}, {"slots": True, "unsafe_hash": True}], ids=["plain", "slots"])
 def test_published_dataclasses_can_be_extended_by_dataclasses(options):
     for name in CLASSES.keys() - FROZEN:

@@ -22,7 +22,6 @@ def test_import_of_unknown_module_still_fails():
         importlib.import_module("bleepstore.sqlite.never_existed")
 
 
-@pytest.mark.ci
 def test_modules_of_version_1_are_found_in_each_way():
     """The test uses a new process, which has not imported them yet."""
     program = f"""

@@ -30,7 +30,7 @@ from bleepstore_backend_local.plugin import LocalSettings
 
 from tests.support.releases.archives import unpack
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 SECRET = Secret("secret")
 FOUNDER, ALICE = canonical_id("founder"), canonical_id("alice")

@@ -13,7 +13,7 @@ from bleepstore.terminal import CommandFailed
 
 from tests.support.runs.chance import rounds
 
-pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("empty_folder")]
+pytestmark = pytest.mark.usefixtures("empty_folder")
 
 OTHER_FOLDERS = ("plugin new backend", "cluster dev", "cluster export")
 """The ``DIR`` of these commands is a new folder, and not the store of the configuration."""
@@ -105,7 +105,6 @@ def outcome(run, template, tmp_path, monkeypatch):
     return outcome
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", COMMANDS)
 def test_command_uses_data_dir_like_its_argument(outcome, name):
     words, others = name.split(), COMMANDS[name]

@@ -5,8 +5,6 @@ import re
 import subprocess
 import sys
 
-import pytest
-
 from tests.release.install.installing import DEFAULT_PLUGINS
 from tests.support.repository import ROOT
 
@@ -42,7 +40,6 @@ LINUX_OR_MACOS = {
 """These use a function that only some kinds of Unix have. The list must not get longer."""
 
 
-@pytest.mark.ci
 def test_default_distributions_are_imported_without_the_names_of_unix():
     command = [sys.executable, "-m", "tests.modes.windows.without_unix", *PACKAGES]
     result = json.loads(subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout)
@@ -52,7 +49,6 @@ def test_default_distributions_are_imported_without_the_names_of_unix():
     assert result["plugins"] > len(DEFAULT_PLUGINS)
 
 
-@pytest.mark.ci
 def test_no_further_module_asks_for_the_system():
     """Put a call that differs into ``storage.disk_files`` or ``interprocess.system``."""
     asking = {

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = ("tests", "core/tests", "core/src/bleepstore/testing", "plugins/*/tests")
 ROW = re.compile(r"^\| (\d+) \| ", re.MULTILINE)

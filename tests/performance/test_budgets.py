@@ -33,15 +33,18 @@ def resident() -> dict[str, int]:
     return {name: int(size) for name, size in rows}
 
 
+@pytest.mark.ci
 def test_idle_worker_stays_within_its_memory(resident):
     assert resident["idle"] <= 48 + INTERPRETER
 
 
+@pytest.mark.ci
 def test_large_transfer_stays_within_its_memory(resident):
     assert resident["peak up"] < 80
     assert resident["peak down"] < 80
 
 
+@pytest.mark.ci
 def test_worker_returns_its_memory_after_the_first_large_object(resident):
     assert resident["idle again"] <= 50 + INTERPRETER
     assert resident["idle again"] - resident["idle"] <= 5
@@ -69,7 +72,6 @@ def discovery(*disabled: str) -> tuple[float, float]:
     return milliseconds, resident
 
 
-@pytest.mark.full
 def test_unused_plugins_add_less_than_1_mb_and_20_ms_to_the_start() -> None:
     runs = [(discovery(), discovery(*CLOUDS)) for _ in range(8)]
     with_them, without = (tuple(map(min, *side)) for side in zip(*runs, strict=True))

@@ -5,6 +5,7 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from bleepstore.sqlite.apply.usage_counters import has_damaged_counters
 from bleepstore.sqlite.checksums.seals import sealed_tables
 from bleepstore.sqlite.ddl.seal_tables import SEALED
@@ -14,6 +15,7 @@ from tests.support.commands import run
 from tests.support.server import ServerProcess
 
 
+@pytest.mark.ci
 def test_filled_store_is_sealed_counted_and_intact(tmp_path):
     bodies, database = {"empty": b"", "equal": b"text", "random": b"text"}, tmp_path / "data" / "metadata.db"
     server = ServerProcess(tmp_path).start()

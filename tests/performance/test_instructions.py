@@ -11,7 +11,6 @@ from tests.support.repository import ROOT
 ROWS = ["start", *instructions.CASES, "fork"]
 
 
-@pytest.mark.full
 def test_server_answers_each_case_while_its_clock_stands_still(tmp_path, monkeypatch):
     monkeypatch.setattr(instructions, "QUIET_TIME", 0.001)
     with instructions.running({}, tmp_path / "server", None) as server:
@@ -20,7 +19,6 @@ def test_server_answers_each_case_while_its_clock_stands_still(tmp_path, monkeyp
             server.request("GET", "/bucket/missing")
 
 
-@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.timeout(1800)
 def test_two_counts_of_one_commit_agree():

@@ -12,7 +12,7 @@ import pytest
 
 from tests.protocol.clients.endpoint import TOOLS
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 HERE = Path(__file__).parent
 SHORT = {

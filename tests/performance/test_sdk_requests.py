@@ -21,7 +21,7 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS
 from tests.support.certificates import Authority
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 PROGRAM = TOOLS / "go" / "bin" / "load"
 DEFINED = runpy.run_path(str(Path(__file__).with_name("sdk_requests.py")))

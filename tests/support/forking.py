@@ -168,7 +168,6 @@ def fork(
 
     ``imported``: modules that the forking process imports first, and keeps for later commands.
     """
-    sys.audit(__name__)  # for runs/levels.py
     warm = warm or shared_warm(prelude)
     return _Forked(warm, warm.ask("fork", str(log), arguments, dict(environ), prelude, imported))
 

@@ -37,7 +37,6 @@ def isolated(tmp_path):
     return isolated
 
 
-@pytest.mark.quick
 def test_only_the_variables_of_the_suites_stay_and_installers_keep_the_proxy(isolated, tmp_path):
     variables, of_installers, in_home = isolated()
     assert not variables.keys() & {*KEYS, *PROXIES, *OTHERS}
@@ -46,7 +45,6 @@ def test_only_the_variables_of_the_suites_stay_and_installers_keep_the_proxy(iso
     assert of_installers == {**PROXIES, "HOME": str(tmp_path), "XDG_CONFIG_HOME": "1"}
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize(
     ("endpoint", "kept"), [("http://127.0.0.1:9000", KEYS), ("https://s3.invalid", KEYS | PROXIES)]
 )

@@ -39,7 +39,6 @@ async def processes(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Processes]
     os.close(file)
 
 
-@pytest.mark.ci
 async def test_other_process_is_seen_until_it_dies_and_its_requests_after_that(processes: Processes) -> None:
     begin = processes.position()
     command = [sys.executable, "-c", OTHER]

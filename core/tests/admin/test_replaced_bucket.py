@@ -40,7 +40,6 @@ async def send(
     return await http.request(method, prepared.url, headers=dict(prepared.headers), content=body)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("call", ["find", "sorted?by=newest"])
 async def test_former_owner_does_not_see_keys_of_new_bucket(http: httpx.AsyncClient, call: str) -> None:
     assert (await send(http, OTHER, "PUT", "/shared")).status_code == 200

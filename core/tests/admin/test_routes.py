@@ -61,7 +61,6 @@ async def test_s3_schema_is_served():
     assert "PutObject" in reply.text
 
 
-@pytest.mark.ci
 def test_schema_and_routes_name_the_same_paths():
     own = (route.path for route in routes(Endpoints(services())))
     served = {("get", path) for path in own if not path.startswith(("/minio/", PREFIX))}

@@ -27,7 +27,7 @@ from bleepstore_features.lifecycle.metrics import ACTIONS
 from core.tests.app.small_application import settings, started, url
 from tests.support.waiting import async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 # --- start and stop ---------------------------------------------------------------------------------

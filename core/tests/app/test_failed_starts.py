@@ -15,7 +15,7 @@ from bleepstore.storage import BackendFailed
 
 from core.tests.app.small_application import settings, started, url, with_plugin
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def fails(app: App) -> str:

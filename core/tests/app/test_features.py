@@ -16,8 +16,6 @@ from bleepstore.settings import Settings
 from built_in_operations import FEATURES
 from importlib_metadata import entry_points
 
-pytestmark = pytest.mark.ci
-
 PACKAGES = [type(feature).__module__.rpartition(".")[0] for feature in FEATURES]
 CALL = """
     @hookimpl

@@ -85,7 +85,6 @@ async def refused_names(server, copy):
         await engine.stop()
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_each_feature_is_refused_only_after_its_use(tmp_path, request):
     silent = socket.create_server(("127.0.0.1", 0))  # no event is sent to it

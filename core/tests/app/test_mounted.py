@@ -24,8 +24,6 @@ from starlette.applications import Starlette
 from starlette.responses import PlainTextResponse
 from starlette.routing import Mount, Route
 
-pytestmark = pytest.mark.ci
-
 PAIR = ("bleepstore", "bleepstore-secret")
 VERSIONS = ("s3v4", "s3")
 """Signature versions, with their names in boto3."""

@@ -24,7 +24,7 @@ from bleepstore.settings import (
 from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.engine import SqliteEngine
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 ORIGIN = {"origin": "https://shop.example", "access-control-request-method": "PUT"}
 

@@ -14,7 +14,6 @@ from bleepstore.settings import MetadataSettings, Settings
 pytestmark = pytest.mark.anyio
 
 
-@pytest.mark.ci
 async def test_start_reports_exceeded_quotas(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     settings = Settings(metadata=MetadataSettings(durability="relaxed"), buckets=("full", "roomy"))
 

@@ -16,7 +16,7 @@ from bleepstore.plugin import ApiSpec, hookimpl
 from bleepstore.settings import MetadataSettings, PluginsSettings, ServerSettings, Settings
 from importlib_metadata import entry_points
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 def signed(scope: str) -> tuple[str, str]:

@@ -33,7 +33,7 @@ from botocore.auth import S3SigV4Auth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 KEYS = Credentials("admin", "admin-secret")
 BUCKETS = 10_000
 USERS = 2000

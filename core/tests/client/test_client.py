@@ -9,7 +9,7 @@ import pytest
 from bleepstore.client import Client, ClientError, Part
 from bleepstore.secret import Secret
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 MIB = 1024 * 1024
 ODD_KEYS = (

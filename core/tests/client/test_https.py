@@ -37,7 +37,6 @@ async def test_https_streams_both_ways_and_checks_the_certificate(tmp_path: Path
             await Client(HttpTransport(endpoint), "test", Secret("test")).list_buckets()
 
 
-@pytest.mark.ci
 async def test_authority_without_key_usage_is_refused_with_the_command_for_a_new_one(tmp_path: Path) -> None:
     files = Authority.issue(tmp_path, key_usage=False)
     context = ssl.create_default_context(cafile=files.ca)

@@ -13,7 +13,7 @@ from bleepstore.testing import Server
 from tests.support.certificates import Authority
 from tests.support.forward_proxy import USER, forward_proxy
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 Origin = tuple[str, int, ssl.SSLContext | None]
 

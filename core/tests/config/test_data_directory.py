@@ -52,7 +52,6 @@ def files(folder: str = ".") -> set[str]:
     return {path.name for path in Path(folder).iterdir()}
 
 
-@pytest.mark.ci
 def test_new_store_with_only_root_dir_keeps_its_database_inside(run, work):
     assert database(run, "--config", "c.yaml") == str(work / "disk/blobs/metadata.db")
     assert run("import", "pictures", "--into", "photos", "--config", "c.yaml")[0] == 0
@@ -109,7 +108,6 @@ def test_two_databases_are_refused_until_the_setting_names_one(run, work):
     assert run("config", "check", "--config", "c.yaml")[0] == 0
 
 
-@pytest.mark.ci
 def test_start_without_the_database_of_existing_objects_is_refused(run, work, monkeypatch):
     Path("before.yaml").write_text(f"{CONFIG}\nmetadata: {{sqlite: {{path: bleepstore-data/metadata.db}}}}")
     run("import", "pictures", "--into", "photos", "--config", "before.yaml")

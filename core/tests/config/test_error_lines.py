@@ -129,7 +129,6 @@ def client_libraries(monkeypatch):
     monkeypatch.setattr("bleepstore_features.notifications.settings._require_library", lambda *_, **__: None)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("toml", [False, True], ids=["yaml", "toml"])
 def test_wrong_value_of_each_setting_is_reported_with_its_line(load_text, toml):
     mistakes = []
@@ -207,8 +206,6 @@ LATE = {
 """Configurations that are refused only after they were read. The line at fault ends with ``#``."""
 
 
-@pytest.mark.sample(3)
-@pytest.mark.ci
 @pytest.mark.parametrize("text", LATE.values(), ids=LATE)
 def test_error_at_the_start_is_reported_with_its_line(serve, text):
     Path("share").mkdir()
@@ -216,7 +213,6 @@ def test_error_at_the_start_is_reported_with_its_line(serve, text):
     assert serve(text, "--port", "0").startswith(f"bleepstore: c.yaml:{line}: ")
 
 
-@pytest.mark.ci
 def test_port_in_use_is_reported_with_its_line(serve, monkeypatch):
     monkeypatch.setattr("bleepstore.server.sockets.PORT_TIMEOUT", 0)
     with socket.create_server(("127.0.0.1", 0)) as taken:
@@ -239,7 +235,6 @@ def test_message_of_a_plugin_gets_the_line_of_the_value_that_it_quotes(load_text
     assert loaded.with_source(message) == source + message
 
 
-@pytest.mark.ci
 def test_wrong_value_in_the_environment_file_of_minio_is_reported_with_its_line(run, monkeypatch):
     Path("minio.env").write_text("MINIO_ROOT_USER=first\nMINIO_SERVER_URL=wrong\n")
     monkeypatch.setenv("MINIO_CONFIG_ENV_FILE", "minio.env")

@@ -13,8 +13,6 @@ from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, setting
 from jsonschema import Draft202012Validator
 
-pytestmark = pytest.mark.ci
-
 SCHEMA = Path(__file__).parents[3] / "schemas" / "bleepstore.schema.json"
 
 

@@ -72,7 +72,7 @@ def services() -> Callable[[Settings], Services]:
     return services_of
 
 
-@pytest.fixture(params=["fast", "asgi"])
+@pytest.fixture(params=["fast", pytest.param("asgi", marks=[pytest.mark.full, pytest.mark.repeated])])
 def serve(request: pytest.FixtureRequest) -> Callable[..., AbstractAsyncContextManager[Wire]]:
     @asynccontextmanager
     async def run(

@@ -7,10 +7,10 @@ from xml.etree import ElementTree
 import pytest
 from bleepstore.errors import S3Error
 from bleepstore.exchange import EndedReply, Exchange, Reply
-from bleepstore.s3.error_replies import error_document
 from bleepstore.settings import ServerSettings, Settings
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_ways]
+# Each HTTP server has its own code for this, so CI tests both.
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("serve", ["fast", "asgi"], indirect=True)]
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])
@@ -85,21 +85,6 @@ async def test_every_reply_names_date_server_and_request(serve: Any) -> None:
             assert headers["server"] == "BleepStore"
             assert len(headers["x-amz-request-id"]) == 16
             assert headers["x-amz-id-2"]
-
-
-@pytest.mark.parametrize("serve", ["fast"], indirect=True)
-async def test_names_of_headers_are_written_as_s3_writes_them(serve: Any) -> None:
-    """JetS3t finds neither ``date`` nor ``etag``."""
-
-    async def answer(x: Exchange) -> Reply:
-        return Reply(headers={"etag": '"e"', "last-modified": "then", "x-amz-meta-a": "1"}, body=b"hi")
-
-    async with serve(answer) as wire:
-        head = (await wire.send(GET)).partition(b"\r\n\r\n")[0].decode()
-    assert [line.partition(":")[0] for line in head.split("\r\n")[1:]] == [
-        *("Date", "Server", "x-amz-request-id", "x-amz-id-2"),
-        *("ETag", "Last-Modified", "x-amz-meta-a", "Content-Length", "Connection"),
-    ]
 
 
 async def test_an_error_is_a_document_with_resource_and_ids(serve: Any) -> None:
@@ -400,10 +385,3 @@ async def test_forwarded_facts_reach_the_exchange(serve: Any) -> None:
         ("1.2.3.4", "https", "localhost"),
         ("127.0.0.1", "http", "localhost"),
     ]
-
-
-def test_documents_escape_what_xml_cannot_hold() -> None:
-    error = S3Error("InvalidArgument", "\x00\x0b<]]>&\ud800\uffff", ArgumentName="\r\n")
-    root = ElementTree.fromstring(error_document(error, "/a&b", "ID", "HOST"))
-    assert root.findtext("Message") == "\ufffd\ufffd<]]>&?\ufffd"
-    assert root.findtext("ArgumentName") == "\r\n"

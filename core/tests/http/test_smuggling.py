@@ -14,7 +14,8 @@ from hypothesis import strategies as st
 
 from tests.support.runs.chance import WITH_FIXTURES, rounds
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_ways]
+# Each HTTP server has its own code for this, so CI tests both.
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("serve", ["fast", "asgi"], indirect=True)]
 
 HOST = b"Host: localhost\r\n"
 PUT = b"PUT /first HTTP/1.1\r\n" + HOST

@@ -54,8 +54,6 @@ def test_sender_is_the_first_node_that_has_the_setting():
     assert [_is_sender(view, "url") for view in views] == [False, True, False, True]
 
 
-@pytest.mark.ci
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("text", ["short", "<&\N{SNOWMAN}\n\udc80" * 300, "&" * 2000, "@`" * 999], ids=len)
 def test_many_problems_are_split_into_messages_that_ntfy_and_discord_accept(text):
     problems = [replace(CRITICAL, subject=f"{number}{text}", text=text, remedy=text) for number in range(12)]

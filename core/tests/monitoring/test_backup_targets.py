@@ -128,7 +128,6 @@ def test_folder_that_another_node_does_not_see_is_a_problem():
     assert [problem.kind for problem in problems(first, node(name="b", mark=""))] == ["backup-not-shared"]
 
 
-@pytest.mark.ci
 def test_records_of_frequent_runs_do_not_pile_up(tmp_path):
     for minutes in range(12, 0, -1):
         with recording(tmp_path, run(minutes * DAY / 4, outcome="running")):

@@ -154,7 +154,6 @@ async def test_metrics_can_be_switched_off(tmp_path: Path) -> None:
         assert (await client.get("/_bleepstore/metrics")).status_code == 404
 
 
-@pytest.mark.ci
 def test_counters_include_running_and_exited_processes(monkeypatch: pytest.MonkeyPatch) -> None:
     file = create_file()
     monkeypatch.setenv(VARIABLE, str(file))

@@ -20,7 +20,7 @@ from bleepstore.plugin import hookimpl
 from bleepstore.settings import MetadataSettings, Settings
 from prometheus_client.parser import text_string_to_metric_families
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 READS = SharedCounter(name="shelf_reads", help="Reads.", labels=["shelf"])
 ADD = """

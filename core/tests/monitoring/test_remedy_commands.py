@@ -12,7 +12,6 @@ from argparse import ArgumentParser
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
 from bleepstore.cli.main import parser_of
 from bleepstore.monitoring.printed_commands import PrintedCommands
 from built_in_operations import FEATURES
@@ -59,7 +58,6 @@ def fault(parser: ArgumentParser, written: str) -> str:
     return "" if getattr(options, "directory", "/data") in ("/data", "1") else "it lacks the data directory"
 
 
-@pytest.mark.ci
 def test_commands_of_all_remedies_are_complete():
     commands, parser = sorted(set(written_commands())), parser_of(None)
     assert len(commands) > 40
@@ -72,7 +70,6 @@ def actions(parser: ArgumentParser) -> list[ArgumentParser]:
     return [action for child in parser.subcommands.values() for action in actions(child)] or [parser]
 
 
-@pytest.mark.ci
 def test_commands_of_features_get_and_accept_config_and_endpoint():
     commands, parser = PrintedCommands(config="b.yaml", endpoint="http://b"), parser_of(None)
     names = {spec.parent or spec.name for feature in FEATURES for spec in feature.commands}

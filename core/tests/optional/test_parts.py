@@ -30,7 +30,6 @@ def results(name, hook):
     return list(function(SimpleNamespace(settings=Settings())) if needs_context else function())
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("part", PARTS.values(), ids=PARTS)
 def test_part_has_the_names_of_its_plugin(part):
     sections = {at + spec.name for hook, at in SECTIONS.items() for spec in results(part.name, hook)}
@@ -41,7 +40,6 @@ def test_part_has_the_names_of_its_plugin(part):
     assert set(part.targets) == {spec.name for spec in results(part.name, "notification_targets")}
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("part", FEATURES, ids=lambda part: part.name)
 def test_feature_has_the_paths_of_its_admin_calls(part):
     paths = {re.sub(r"\{\w+\}", "*", call.path[1:]) for call in results(part.name, "admin_calls")}
@@ -59,7 +57,6 @@ def test_fallback_rows_have_the_routes_and_permissions_of_the_plugin(part):
     assert all(part.package in not_implemented(row).message for row in fallbacks)
 
 
-@pytest.mark.ci
 def test_fallback_rows_of_s3_control_are_those_of_jobs():
     from bleepstore_features.jobs.operations.calls import ROWS
 
@@ -69,7 +66,6 @@ def test_fallback_rows_of_s3_control_are_those_of_jobs():
     assert routes(control.FALLBACK_ROWS) == routes(ROWS)
 
 
-@pytest.mark.ci
 def test_manual_lists_each_feature():
     section = (ROOT / "docs/operate/configuration.md").read_text().partition("## Disable features")[2]
     names = re.findall(r"^\| `(\w+)` \|", section.partition("\n#")[0], re.MULTILINE)

@@ -15,8 +15,6 @@ from bleepstore.metadata.lifecycle_rules import ParsedLifecycleRule, Rules, Vers
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError
 
-pytestmark = pytest.mark.ci
-
 DAY = timedelta(days=1)
 LARGE = b"x" * 200_000
 SECOND_ACCOUNT = {"access_key": "second", "secret_key": "secret-of-second"}
@@ -387,7 +385,6 @@ def test_stopped_lifecycle_removes_nothing(settings: dict[str, Any], done: Any) 
 # --- bad input --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("amount", "message"),
     [

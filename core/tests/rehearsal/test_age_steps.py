@@ -13,8 +13,6 @@ from bleepstore.rehearsal.age_call import MAX_STEPS
 from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 
-pytestmark = pytest.mark.ci
-
 DAY = timedelta(days=1)
 LARGE = bytes(200_000)
 CHAIN = {"Expiration": {"Days": 30}, "NoncurrentVersionExpiration": {"NoncurrentDays": 7}}

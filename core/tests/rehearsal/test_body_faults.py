@@ -17,8 +17,6 @@ from botocore.exceptions import ClientError, ConnectionClosedError, FlexibleChec
 
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.ci
-
 MIB = 1024 * 1024
 SMALL, LARGE = random.Random(1).randbytes(300), random.Random(2).randbytes(12 * MIB)
 ENCRYPTED = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "one"}
@@ -106,7 +104,6 @@ def waiting(server, fault):
 # --- a body that ends early, stalls or has a wrong byte ---------------------------------------------
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(("key", "start", "offset"), PLACES)
 def test_truncated_download_has_full_length_and_exactly_the_first_bytes(server, s3, key, start, offset):
     expected = OBJECTS[key][start:]
@@ -117,7 +114,6 @@ def test_truncated_download_has_full_length_and_exactly_the_first_bytes(server, 
         assert get(s3, key, start)["Body"].read() == expected
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(("key", "start", "offset"), PLACES)
 def test_corrupt_download_differs_in_one_bit(server, s3, key, start, offset):
     expected = bytearray(OBJECTS[key][start:])
@@ -128,7 +124,6 @@ def test_corrupt_download_differs_in_one_bit(server, s3, key, start, offset):
             get(s3, key)["Body"].read()
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(("key", "start", "offset"), PLACES)
 def test_stalled_download_continues_after_release(server, s3, key, start, offset):
     with server.fail("GetObject", stall=offset) as fault:
@@ -332,7 +327,6 @@ def pages(s3, method, **arguments):
     return list(s3.get_paginator(method).paginate(**arguments))
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("method", "entries", "limit"),
     [

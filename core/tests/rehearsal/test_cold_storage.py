@@ -20,8 +20,6 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 RUNNING = 'ongoing-request="true"'
 STATUS = {"OptionalObjectAttributes": ["RestoreStatus"]}
 
@@ -204,7 +202,6 @@ def test_warm_object_is_readable_and_cannot_be_restored(bucket, storage_class):
         bucket.restore()
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("document", "status", "code"),
     [

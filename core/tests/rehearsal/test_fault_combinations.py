@@ -30,7 +30,6 @@ def read(s3: Any, bucket: str) -> Any:
     return s3.get_object(Bucket=bucket, Key="a")["Body"].read()
 
 
-@pytest.mark.ci
 def test_one_key_holds_a_whole_delete_objects(server: Server, s3: Any, bucket: str) -> None:
     fill(s3, bucket, "a", "b", "lock")
     with ThreadPoolExecutor() as pool, server.hold(key="lock") as hold:
@@ -43,7 +42,6 @@ def test_one_key_holds_a_whole_delete_objects(server: Server, s3: Any, bucket: s
     assert keys_in(s3, bucket) == []
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(("when", "left"), [("before", ["b", "c"]), ("after", [])])
 def test_one_key_disconnects_a_delete_objects(
     server: Server, s3: Any, bucket: str, when: Any, left: list[str]

@@ -19,8 +19,6 @@ from botocore.exceptions import ClientError, ConnectionClosedError
 
 from core.tests.rehearsal.faulty_server import bucket, client_of, keys_in, quiet_server, refusal, s3
 
-pytestmark = pytest.mark.ci
-
 __all__ = ["bucket", "s3"]
 
 LARGE = bytes(16 << 20)
@@ -41,7 +39,6 @@ def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     return seconds
 
 
-@pytest.mark.sample(2)
 def test_errors_have_their_status_and_store_nothing(server: Server, s3: Any, bucket: str) -> None:
     statuses = {
         "SlowDown": 503,

@@ -14,8 +14,6 @@ from botocore.exceptions import ClientError
 
 from core.tests.rehearsal.faulty_server import bucket, client_of, keys_in, refusal, s3, server
 
-pytestmark = pytest.mark.ci
-
 __all__ = ["bucket", "s3", "server"]
 
 INTERNAL = (500, "InternalError")

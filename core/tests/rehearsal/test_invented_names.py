@@ -13,8 +13,6 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 s3_bucket, s3_events = pytest_plugin.s3_bucket, pytest_plugin.s3_events
 
 ACCOUNT = "123456789012"

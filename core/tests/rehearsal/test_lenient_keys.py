@@ -21,7 +21,6 @@ from core.tests.rehearsal.faulty_server import bucket, keys_in, quiet_server, re
 from tests.support.wire.sigv4_by_hand import Signer
 
 __all__ = ["bucket"]
-pytestmark = pytest.mark.ci
 
 FIRST, SECOND, INVENTED = ("test", "test"), ("second", "second-secret"), ("testing", "testing", "testing")
 YEARS = timedelta(days=3000)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from bleepstore.testing import Server
 
 from core.tests.rehearsal.faulty_server import bucket, client_of, keys_in, s3, server
@@ -16,7 +15,6 @@ ACCOUNT = "123456789012"
 OF_OBJECTS = ["GetObject", "HeadObject", "PutObject", "CopyObject", "ListObjectVersions"]
 
 
-@pytest.mark.ci
 def test_replication_within_the_server(server: Server, s3: Any, bucket: str) -> None:
     server.create_bucket("replicas")
     for name in (bucket, "replicas"):
@@ -30,7 +28,6 @@ def test_replication_within_the_server(server: Server, s3: Any, bucket: str) -> 
     assert [request.bucket for request in server.requests(OF_OBJECTS)] == [bucket]
 
 
-@pytest.mark.ci
 def test_batch_job(server: Server, s3: Any, bucket: str) -> None:
     def without_account(request: Any, **_: Any) -> None:
         request.url = request.url.replace(f"//{ACCOUNT}.", "//")  # the endpoint rules put it before the host

@@ -21,8 +21,6 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-pytestmark = pytest.mark.ci
-
 ROOT = Path(__file__).parents[3]
 FIRST, SECOND = Credentials("test", "test"), Credentials("second", "second-secret")
 BY_NAME = {call.name: call for call in CALLS}

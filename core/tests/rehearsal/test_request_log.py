@@ -17,8 +17,6 @@ from botocore.exceptions import ClientError, ConnectionClosedError
 
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.ci
-
 CONFIG = Config(signature_version="s3v4", retries={"total_max_attempts": 1})
 NUMBERS = count()
 

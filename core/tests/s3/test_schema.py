@@ -16,6 +16,8 @@ from bleepstore.s3.unimplemented import SWITCHED_OFF
 from bleepstore.xml.elements import NAMESPACE, elements
 from built_in_operations import REPLIES, REQUESTS, ROWS
 
+pytestmark = pytest.mark.ci
+
 ROOT = Path(__file__).parents[3]
 TABLE = OperationTable(ROWS)
 IMPLEMENTED = [row for row in ROWS if row.handler is not None and row.name not in SWITCHED_OFF]
@@ -69,7 +71,6 @@ def test_document_is_valid(document: Any):
     validate(document)
 
 
-@pytest.mark.ci
 def test_document_is_fresh(text: str):
     generate = script("s3_openapi")
     assert generate.dump(generate.document()) == text, "run make schemas"

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from tests.support.runs.chance import WITH_FIXTURES
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 MIB = 1024 * 1024
 SIZES = [400_000, 0, 1, 70_000, 2 * MIB + 5, 300]
 """Parts of :func:`parts_of`. Parts of up to 100 KB are inline."""
@@ -84,7 +84,6 @@ edges = st.builds(int.__add__, st.sampled_from(list(itertools.accumulate(SIZES))
 places = st.one_of(edges, st.integers(0, sum(SIZES))).map(lambda at: max(0, min(at, sum(SIZES))))
 
 
-@pytest.mark.ci
 @settings(suppress_health_check=WITH_FIXTURES)
 @given(start=places, end=places)
 async def test_any_span_of_many_segments_is_a_slice(house, start: int, end: int):

@@ -91,7 +91,6 @@ async def ask(listening: list[socket.socket]) -> bytes:
     return answer
 
 
-@pytest.mark.ci
 async def test_busy_process_starts_a_worker_and_stops_it_at_its_end(
     autoscaler: Autoscaler, listening: list[socket.socket]
 ) -> None:
@@ -122,7 +121,6 @@ async def test_busy_process_moves_connections_to_its_worker(
     await asyncio.wait_for(beside, PATIENCE)
 
 
-@pytest.mark.ci
 async def test_busy_forked_worker_moves_connections_to_an_idle_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rebalancer, "BUSY", 0.01)
     monkeypatch.setattr(rebalancer, "POLL_INTERVAL", 0.01)

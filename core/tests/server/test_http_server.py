@@ -5,7 +5,6 @@ import http.client
 import re
 import time
 
-import pytest
 from bleepstore.http.dates import parse_http_date
 
 
@@ -20,7 +19,6 @@ def console_port(banner: str) -> int:
     return int(re.findall(r"console +http://127\.0\.0\.1:(\d+)", banner)[0])
 
 
-@pytest.mark.ci
 def test_date_header_follows_the_clock_on_both_ports(launch):
     server = launch("data", "--console-address", "127.0.0.1:0").ready()
     ports = {server.port: "BleepStore", console_port(server.out): None}

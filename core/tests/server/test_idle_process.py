@@ -44,7 +44,6 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> subprocess.CompletedPro
     return done
 
 
-@pytest.mark.ci
 def test_idle_server_imports_no_heavy_module(started):
     imported = set(json.loads(started.stdout))
     assert "bleepstore.s3.entry" in imported
@@ -62,7 +61,6 @@ def test_threads_of_the_server_use_no_second_heap(started):
     assert "Arena 1:" not in started.stderr  # only glibc prints its heaps
 
 
-@pytest.mark.ci
 def test_all_of_uvicorn_works_after_its_server_was_imported_alone():
     program = (
         "import sys, bleepstore.http.uvicorn_server as ours, uvicorn\n"

@@ -119,7 +119,6 @@ def start(*arguments: int) -> subprocess.Popen[str]:
     )
 
 
-@pytest.mark.ci
 def test_blocked_stderr_drops_and_counts_lines_instead_of_waiting():
     with start(1, 1, 5000, 100) as process:
         assert process.stdout.readline() == "done\n"
@@ -132,7 +131,6 @@ def test_blocked_stderr_drops_and_counts_lines_instead_of_waiting():
     assert numbers == sorted(set(numbers)), "in order, and none of them twice"
 
 
-@pytest.mark.ci
 def test_queued_lines_are_written_at_exit():
     with start(1, 1, 500, 10) as process:
         _, log = process.communicate()
@@ -140,7 +138,6 @@ def test_queued_lines_are_written_at_exit():
     assert "499 x" in log
 
 
-@pytest.mark.ci
 def test_lines_of_threads_and_processes_do_not_interleave():
     with start(3, 2, 50, 10_000) as process:
         _, log = process.communicate()

@@ -117,7 +117,6 @@ def test_signal_stops_the_server_with_idle_connections(launch, workers, number):
         connection.close()
 
 
-@pytest.mark.ci
 @WORKERS
 def test_running_request_is_answered_after_sigterm(launch, workers):
     server = launch("data", "--workers", workers, "--bucket", "bucket").ready()
@@ -145,7 +144,6 @@ def test_running_request_is_answered_after_sigterm(launch, workers):
     assert server.complaints == ""
 
 
-@pytest.mark.ci
 def test_hanging_request_is_aborted_after_the_shutdown_grace(launch):
     environ = {"BLEEPSTORE_SERVER_SHUTDOWN_GRACE": "1"}
     server = launch("data", "--bucket", "bucket", environ=environ).ready()
@@ -189,7 +187,6 @@ def test_sighup_from_a_closed_terminal_stops_the_server(launch, workers):
     assert server.process.wait(120) == 0
 
 
-@pytest.mark.ci
 def test_second_ctrl_c_does_not_wait_for_requests(launch):
     server = launch("data", "--bucket", "bucket").ready()
     with connect(server.port) as connection:
@@ -243,7 +240,6 @@ def test_idle_tls_connection_does_not_delay_the_shutdown(launch, certificate, wo
     assert server.complaints == ""
 
 
-@pytest.mark.ci
 def test_invalid_certificate_is_reported_in_one_line(launch, certificate, tmp_path):
     (tmp_path / "bad.pem").write_text("no certificate")
     server = launch(
@@ -329,7 +325,6 @@ def test_killed_worker_is_replaced(launch):
     assert server.end() == 0
 
 
-@pytest.mark.quick
 def test_killed_writer_does_not_interrupt_reads_and_writes(launch):
     server = launch("data", "--workers", "2", "--bucket", "bucket").ready()
     supervisor, port = server.process.pid, server.port
@@ -410,7 +405,6 @@ def test_inherited_child_processes_are_reaped(launch, workers):
     assert server.complaints == ""
 
 
-@pytest.mark.ci
 def test_workers_exit_when_the_supervisor_is_killed(launch):
     server = launch("data", "--workers", "2").ready()
     workers = children(server.process.pid)
@@ -449,7 +443,6 @@ def test_signal_during_the_start_stops_the_server(launch, workers, number):
     assert launch(str(data)).ready().end() == 0
 
 
-@pytest.mark.ci
 @WORKERS
 def test_failed_start_with_many_workers_is_reported_in_one_line(launch, workers, tmp_path):
     (tmp_path / "file").write_text("no folder")

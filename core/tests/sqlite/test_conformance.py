@@ -7,16 +7,14 @@ import pytest
 from bleepstore.metadata import MetadataEngine
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import MetadataKit
+from bleepstore.testing.metadata.object_tests import ObjectTests
+from bleepstore.testing.metadata.race_tests import RaceTests
 from bleepstore.testing.metadata.search_tests import SearchTests
+from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
+from bleepstore.testing.metadata.watch_tests import WatchTests
 
 
-@pytest.mark.full(  # TestWorker runs them in CI
-    "test_bucket_goes_with_any_number_of_uploads",
-    "test_counts_equal_a_full_listing_after_any_writes",
-    "test_limited_buckets_are_counted_right_after_any_writes",
-    "test_search_finds_the_keys_that_contain_the_text",
-    "test_versions_are_those_of_a_list_per_key",
-)
+@pytest.mark.ci
 class TestWriter(MetadataKit):
     @pytest.fixture
     def make_engine(self, tmp_path: Path) -> Callable[[], MetadataEngine]:
@@ -39,14 +37,19 @@ class Worker(SqliteEngine):
         await self.writer.stop()
 
 
-@pytest.mark.sample(2)
 @pytest.mark.ci
-class TestWorker(MetadataKit):
+class TestWorkerWrites(ObjectTests, UpkeepTests, WatchTests, RaceTests):
     @pytest.fixture
     def make_engine(self, tmp_path: Path) -> Callable[[], MetadataEngine]:
         return lambda: Worker(tmp_path / "metadata.db")
 
 
+@pytest.mark.full
+class TestWorker(TestWorkerWrites, MetadataKit):
+    """The whole kit."""
+
+
+@pytest.mark.ci
 class TestDefaultSearch(SearchTests):
     """An engine without its own ``search``."""
 

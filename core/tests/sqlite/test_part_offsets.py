@@ -13,7 +13,7 @@ from bleepstore.metadata.commands import Content
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.native_layout_tests import begin, completion, published, reserve
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 PARTS = 320
 NUMBERS = range(1, PARTS + 1)

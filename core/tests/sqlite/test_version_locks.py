@@ -179,6 +179,7 @@ def check(connection: sqlite3.Connection, lock: Lock) -> None:
     assert kept == [(lock.mode, lock.until, lock.hold)]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("lock", LOCKS.values(), ids=LOCKS)
 @pytest.mark.parametrize("kind", sorted(set(APPLY) - {Shrink, FillSeals}, key=lambda kind: kind.__name__))
 def test_no_command_removes_a_locked_version(

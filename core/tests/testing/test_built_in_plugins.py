@@ -1,9 +1,6 @@
 """The built-in plugins have the manners of all others."""
 
-import pytest
 from bleepstore.testing.plugin_hygiene import PluginHygiene
-
-pytestmark = pytest.mark.ci
 
 
 class TestAdmin(PluginHygiene):

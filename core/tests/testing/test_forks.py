@@ -4,8 +4,6 @@ import pytest
 from bleepstore import pytest_plugin
 from bleepstore.testing import mock_s3
 
-pytestmark = pytest.mark.ci
-
 s3_server, s3_client, s3_fork = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_fork
 bleepstore_settings = pytest_plugin.bleepstore_settings
 

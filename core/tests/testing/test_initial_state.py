@@ -142,7 +142,6 @@ def change_accounts(server):
     control.create_job(AccountId=ACCOUNT, ClientRequestToken="token", **job)
 
 
-@pytest.mark.ci
 def test_reset_leaves_the_rows_and_files_of_a_new_server(shared_server, server, webhook):
     _, initial = shared_server
     webhook.answer = lambda bucket, key: 503 if key else 200
@@ -163,7 +162,6 @@ def test_reset_leaves_the_rows_and_files_of_a_new_server(shared_server, server, 
     assert s3.get_object(Bucket="lake", Key="secret")["Body"].read() == b"new"
 
 
-@pytest.mark.ci
 def test_reset_ends_keys_and_sessions_that_were_in_use(server):
     iam, sts = client(server, "iam"), client(server, "sts")
     iam.create_user(UserName="anna")
@@ -183,7 +181,6 @@ def test_reset_ends_keys_and_sessions_that_were_in_use(server):
             s3.list_buckets()
 
 
-@pytest.mark.ci
 def test_held_writes_do_not_outlast_the_reset(server):
     s3 = client(server)
     with ThreadPoolExecutor() as pool, server.hold(["PutObject", "CreateBucket"], times=2) as hold:
@@ -260,7 +257,6 @@ WITHOUT_RESET = {
 """The classes in ``Services.shared`` that need no method ``reset_for_tests``, by the reason."""
 
 
-@pytest.mark.ci
 def test_all_shared_state_has_a_reset_or_a_reason():
     """If this fails for a new class, give it the method (see ``testing.initial_state``) or list it above."""
     pattern = r"^class (\w+)|shared(?:\[(\w+)\](?= =|, )|\.setdefault\((\w+))|def (reset_for_tests)"

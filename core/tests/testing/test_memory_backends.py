@@ -22,6 +22,7 @@ class TestMemoryBackend(ScrubbedStorageKit):
         return storage.memory.blobs
 
 
+@pytest.mark.full
 class TestForwardingBackend(ScrubbedStorageKit):
     capabilities = TestMemoryBackend.capabilities
 

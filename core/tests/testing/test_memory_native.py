@@ -10,10 +10,10 @@ from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.testing.native_storage import NativeStorageKit
 from bleepstore.testing.storage import STORE, StorageFactory
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
-@pytest.mark.sample(3)
+@pytest.mark.full
 class TestNativeMemoryBackend(NativeStorageKit):
     capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
     part_size = 70_000
@@ -23,10 +23,8 @@ class TestNativeMemoryBackend(NativeStorageKit):
         params=[
             pytest.param({}, id="generations"),
             pytest.param({"content_tokens": True, "page": 2}, id="ETags"),
-            pytest.param({"parts_are_blobs": True}, id="parts are blobs", marks=pytest.mark.full),
-            pytest.param(
-                {"longest": 100, "copies": False}, id="short names, no copies", marks=pytest.mark.full
-            ),
+            pytest.param({"parts_are_blobs": True}, id="parts are blobs"),
+            pytest.param({"longest": 100, "copies": False}, id="short names, no copies"),
         ]
     )
     def upstream(self, request: pytest.FixtureRequest) -> Upstream:

@@ -9,7 +9,7 @@ from bleepstore.testing import Server, mock_s3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("mock_server")]
+pytestmark = pytest.mark.usefixtures("mock_server")
 
 ILLEGAL, INVALID = "IllegalLocationConstraintException", "InvalidLocationConstraint"
 GLOBAL = {None: "", "eu-west-1": "", "EU": "", "xx-new-1": "", "us-east-1": INVALID, "": INVALID}

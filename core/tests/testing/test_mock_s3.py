@@ -13,7 +13,7 @@ import pytest
 from bleepstore.testing import mock_s3
 from botocore.exceptions import ClientError
 
-pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("mock_server")]
+pytestmark = pytest.mark.usefixtures("mock_server")
 
 VARIABLE = "AWS_ENDPOINT_URL_S3"
 
@@ -45,7 +45,6 @@ def problems(result: unittest.TestResult) -> list[str]:
     return [text for _, text in (*result.errors, *result.failures)]
 
 
-@pytest.mark.quick
 def test_each_outermost_use_begins_empty_on_the_same_server(s3):
     @mock_s3
     def decorated(name):

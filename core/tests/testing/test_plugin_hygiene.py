@@ -85,7 +85,6 @@ def test_plugin_for_api_2_7_fails_with_a_private_import(distribution, monkeypatc
         imports(distribution, monkeypatch, PLUGIN.format(version=(2, 7)))
 
 
-@pytest.mark.ci
 def test_plugin_for_api_2_6_gets_a_warning_also_if_warnings_are_errors(distribution, tmp_path):
     folder = distribution("shop-odd", module=PLUGIN.format(version=(2, 6)), plugin="shop")
     test = (

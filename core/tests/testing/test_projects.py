@@ -10,8 +10,6 @@ import boto3
 import pytest
 from bleepstore.testing import Server, _launcher
 
-pytestmark = pytest.mark.ci
-
 HIDING = "raise RuntimeError(f'the server has imported {__file__}')"
 
 

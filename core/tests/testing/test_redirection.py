@@ -16,7 +16,7 @@ from botocore.config import Config
 from botocore.endpoint import Endpoint
 from botocore.exceptions import ClientError
 
-pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("mock_server")]
+pytestmark = pytest.mark.usefixtures("mock_server")
 
 KEYS = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
 CHILD = "from os import environ as e; print(sorted(n for n in e if 'AWS' in n), e['AWS_ENDPOINT_URL_S3'])"

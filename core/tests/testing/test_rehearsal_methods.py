@@ -16,8 +16,6 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.ci
-
 s3_server, s3_client = pytest_plugin.s3_server, pytest_plugin.s3_client
 bleepstore_settings = pytest_plugin.bleepstore_settings
 

@@ -15,8 +15,6 @@ from botocore.exceptions import ClientError
 
 from tests.support.iam_policies import allow, policy
 
-pytestmark = pytest.mark.ci
-
 
 def client_of(server, service="s3", **options):
     keys = {"aws_access_key_id": server.access_key, "aws_secret_access_key": server.secret_key}

@@ -4,10 +4,7 @@ import json
 import subprocess
 import sys
 
-import pytest
 from bleepstore.app.discovery import discover
-
-pytestmark = pytest.mark.ci
 
 NAMES = """
 import json

@@ -5,8 +5,6 @@ import socket
 import pytest
 from bleepstore.testing import Server
 
-pytestmark = pytest.mark.ci
-
 
 def test_first_server_gets_the_named_port_and_the_second_a_free_one(capfd):
     with socket.socket() as reserved:  # bound with SO_REUSEADDR, so that no other test gets this port

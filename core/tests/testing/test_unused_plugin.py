@@ -4,10 +4,6 @@ import os
 import subprocess
 import sys
 
-import pytest
-
-pytestmark = pytest.mark.ci
-
 WITH_BROKEN_IMPORTS = """
 import sys, pytest
 

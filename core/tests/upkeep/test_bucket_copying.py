@@ -18,7 +18,7 @@ from bleepstore.upkeep.bucket_copying import GIVEN_UP, begin_copy, copy_rows, dr
 from core.tests.upkeep.test_tasks import tasks_of
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(autouse=True)

@@ -157,6 +157,7 @@ def test_line_feeds_and_tabs_of_an_attribute_are_kept() -> None:
     assert xml.read(shapes.AccessControlPolicy, xml.write(policy)) == policy
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("shape", DOCUMENTS, ids=lambda shape: shape.__name__)
 @slow
 @given(data=st.data())

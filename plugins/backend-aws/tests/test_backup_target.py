@@ -8,7 +8,7 @@ from bleepstore_backend_aws.settings import AwsBackupSettings
 
 from tests.support.emulators.faulty_http import Faults, listening
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def test_cluster_cannot_use_a_service_that_ignores_preconditions():

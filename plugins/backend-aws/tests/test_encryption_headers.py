@@ -42,7 +42,6 @@ async def storage(
     await storage.stop()
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_put_sends_and_reports_all_parameters(storage: AwsBackend, faults: Faults) -> None:
     def echo(request: Request) -> None:
@@ -56,7 +55,6 @@ async def test_put_sends_and_reports_all_parameters(storage: AwsBackend, faults:
     assert write.reported_encryption == TWICE
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_service_that_ignores_encryption_gets_no_data(storage: AwsBackend, faults: Faults) -> None:
     faults.arm(lambda request: request.answer(200, {"etag": '"1"'}), method="PUT")

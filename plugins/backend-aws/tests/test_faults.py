@@ -88,7 +88,6 @@ ERRORS = [
 ]
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize(("status", "code", "fault"), ERRORS)
 async def test_an_error_is_its_fault(
     storage: AwsBackend, faults: Faults, read: Read, status: int, code: str, fault: type[StorageFault]

@@ -12,7 +12,7 @@ from bleepstore_backend_aws import copying
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.staging import combined
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 TARGET = Target(
     bucket="bucket", key="made of parts", headers={"content-type": "text/x-thing"}, metadata={"a": "b"}

@@ -7,7 +7,6 @@ from tests.support.emulators.aws_kit import AwsKit
 pytestmark = pytest.mark.system  # takes minutes
 
 
-@pytest.mark.sample(4)
 class TestOverBleepStore(AwsKit):
     @pytest.fixture
     def upstream_name(self) -> str:

@@ -7,7 +7,6 @@ from bleepstore.testing.plugin_hygiene import PluginHygiene
 from bleepstore_backend_aws.plugin import AwsKmsSettings, AwsSettings
 
 
-@pytest.mark.ci
 class TestPlugin(PluginHygiene):
     name = "aws"
 

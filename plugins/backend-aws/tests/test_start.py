@@ -12,7 +12,7 @@ from bleepstore_backend_aws.backend import AwsBackend
 from tests.support.emulators.aws import BUCKET, Endpoint
 from tests.support.emulators.faulty_http import Faults, Request, faulty, refused
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

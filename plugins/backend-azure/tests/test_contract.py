@@ -53,7 +53,6 @@ class TestAzureBackend(NativeStorageKit):
         return [blob.name for blob in found if not blob.name.endswith("/.bleepstore/store")]
 
 
-@pytest.mark.ci
 class TestPlugin(PluginHygiene):
     name = "azure"
 

@@ -103,7 +103,6 @@ ERRORS = [
 ]
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize(("status", "code", "fault"), ERRORS)
 async def test_error_is_its_fault(
     storage: AzureBackend, faults: Faults, status: int, code: str, fault: type[StorageFault]

@@ -11,15 +11,6 @@ from bleepstore_backend_files.backend import FilesBackend
 from bleepstore_backend_files.settings import FilesSettings
 
 
-@pytest.mark.full(
-    "test_hostile_keys_are_held_or_refused",
-    "test_any_key_is_held_or_refused",
-    "test_hostile_keys_are_held_beside_each_other",
-    "test_pieces_of_any_size_make_one_blob",
-    "test_parts_are_written_at_once",
-)
-@pytest.mark.ci
-@pytest.mark.sample(6)
 class TestFilesBackend(NativeStorageKit):
     capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
     nests_keys = False
@@ -40,7 +31,6 @@ class TestFilesBackend(NativeStorageKit):
         ]
 
 
-@pytest.mark.ci
 class TestPlugin(PluginHygiene):
     name = "files"
 

@@ -9,7 +9,7 @@ from bleepstore.storage import AccessRefused, Target, Unavailable
 from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore_backend_files import draft_folders, drafts, folder_problems
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.parametrize("as_bucket", [None, "b"])]
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 
 UPLOAD = NativeUpload(name="1" * 32, handle="", target=Target(bucket="b", key="a/parts"))
 STRAY = ".bleepstore-tmp-" + "3" * 32

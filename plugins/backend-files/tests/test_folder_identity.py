@@ -9,7 +9,7 @@ from bleepstore.storage import NotMounted
 from bleepstore_backend_files import folder_identity, record, tree
 from bleepstore_backend_files.record import RECORD
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.parametrize("as_bucket", [None, "b"])]
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 
 
 def replace_by_copy(share, *without):

@@ -8,7 +8,7 @@ import pytest
 from bleepstore.storage import TokenMismatch, Unsupported
 from bleepstore_backend_files import empty_folders, scanning, tree
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.parametrize("as_bucket", [None, "b"])]
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 
 
 async def test_empty_folders_give_way_only_when_the_file_is_published(share):

@@ -14,7 +14,7 @@ from bleepstore.storage import NotMounted, StoreMismatch
 from bleepstore_backend_files import record, tree, watching, writing
 from bleepstore_backend_files.record import RECORD, Known, Record
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

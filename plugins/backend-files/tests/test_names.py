@@ -34,7 +34,6 @@ PIECES = [
 KEYS = st.lists(st.sampled_from(PIECES), min_size=1, max_size=6).map("".join)
 
 
-@pytest.mark.ci
 @settings(max_examples=rounds(60, 2000))
 @given(KEYS)
 def test_key_is_restored_from_its_path(key):

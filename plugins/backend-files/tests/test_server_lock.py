@@ -11,7 +11,7 @@ from bleepstore_backend_files.backend import FilesBackend
 from bleepstore_backend_files.mounts import Mounts
 from bleepstore_backend_files.settings import FilesSettings
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.parametrize("as_bucket", [None, "b"])]
+pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 
 
 async def serve(share, state, **settings):

@@ -18,8 +18,6 @@ from bleepstore_backend_gcp.plugin import GcpSettings
 
 from tests.support.emulators.gcp import BUCKET
 
-pytestmark = pytest.mark.ci
-
 
 class GcpKit(NativeStorageKit):
     cannot: ClassVar[dict[str, str]] = {}
@@ -55,7 +53,6 @@ class GcpKit(NativeStorageKit):
         return len(f"some/where/kit/{names._escape(key)}".encode()) > names.MAX_LENGTH
 
 
-@pytest.mark.sample(3)
 class TestGcpBackend(GcpKit):
     """The stub is the service."""
 

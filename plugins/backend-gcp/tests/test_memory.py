@@ -15,7 +15,7 @@ from tests.support.emulators.faulty_http import holding
 from tests.support.emulators.gcp_stub import Stub
 from tests.support.emulators.native_writes import held_in_memory, staged
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def stage(storage: GcpBackend, body: bytes) -> Any:

@@ -27,7 +27,7 @@ from tests.support.emulators.gcp import BUCKET, client
 from tests.support.emulators.gcp_stub import Stub, refused
 from tests.support.emulators.native_writes import read
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 LARGE = random_bytes(2 * MIB + 1)
 TARGET = Target(bucket="bucket", key="key", headers={"content-type": "text/x"}, metadata={"with-dash": "é"})

@@ -107,7 +107,6 @@ REFUSALS = {
 }
 
 
-@pytest.mark.sample(3)
 @pytest.mark.ci
 @pytest.mark.parametrize("name", REFUSALS)
 def test_add_of_unsuitable_folder_is_refused_and_changes_nothing(root, bad_folders, tmp_path, name):

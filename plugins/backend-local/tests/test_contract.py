@@ -13,6 +13,7 @@ from bleepstore_backend_local.disks.commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, write_list
 
 
+@pytest.mark.ci
 class TestLocalBackend(ScrubbedStorageKit):
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
     checks_ranges = True
@@ -38,9 +39,7 @@ class TestRelaxedLocalBackend(TestLocalBackend):
     durable = False
 
 
-@pytest.mark.sample(3)
-@pytest.mark.full("test_pieces_of_any_size_make_one_blob", "test_span_is_what_a_slice_is")
-@pytest.mark.ci
+@pytest.mark.full
 class TestSecondDisk(TestLocalBackend):
     """All files go to a second disk, because the first one is drained."""
 

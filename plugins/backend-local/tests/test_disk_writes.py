@@ -250,7 +250,6 @@ async def test_write_continues_on_next_disk(storage, disks, read, in_flight, way
     assert in_flight() == []
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize("size", [None, len(DATA)])
 @pytest.mark.parametrize(("way", "after"), [("whole", 0), ("write", 0), ("write", 2), ("unverified", 1)])
 async def test_failed_direct_write_continues_on_next_disk(storage, direct, disks, read, size, way, after):
@@ -273,7 +272,6 @@ async def test_each_disk_avoids_direct_writes_only_if_it_has_btrfs(
     assert (calls["second"] > 0, disks.files()) == (is_direct, {"second": 1})
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("way", ["whole", "unverified"])
 @pytest.mark.parametrize(
     ("module", "operation"),

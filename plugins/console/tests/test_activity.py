@@ -12,8 +12,6 @@ from tests.support.accounts import FIRST
 from tests.support.iam_policies import allow, policy
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def page_with(console):

@@ -83,7 +83,6 @@ def test_full_table_ends_sessions_of_the_people_with_the_most():
     assert sum(table.find([token], NONE) is not None for token in tokens) == MAX_SESSIONS - 1
 
 
-@pytest.mark.ci
 async def test_all_keys_of_a_user_share_one_limit_of_sessions(scene, monkeypatch):
     monkeypatch.setattr(sessions, "MAX_OWN_SESSIONS", 1)
     again = await scene.sign_in(await scene.new_key())
@@ -128,7 +127,6 @@ async def test_forms_without_memory_are_refused_only_for_their_person(scene, mon
     assert [reply.status_code for reply in replies] == [429, 200, 200]
 
 
-@pytest.mark.ci
 async def test_archive_without_memory_ends_and_names_the_first_missing_object(scene, monkeypatch):
     for key in ("a", "b/" * 500 + "deep", "c"):
         await scene.s3.put_object("bucket", key, b"content")

@@ -86,7 +86,6 @@ def test_existing_file_is_replaced_only_after_a_question(saving, sign_in):
     assert saving.read("papers", "2026/tax.pdf") == b"tax"
 
 
-@pytest.mark.ci
 def test_replace_of_a_folder_names_and_uses_the_newest_backup(sign_in, tmp_path):
     store = SavedStore(tmp_path)
     store.put({"papers/d/a": b"a1", "papers/d/b": b"b1", "papers/d/scratch": b"scratch"})

@@ -15,8 +15,6 @@ from starlette.responses import PlainTextResponse
 from tests.support.accounts import FIRST, SECOND
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.ci
-
 PUBLIC = "https://console.example.com"
 KEYS = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
 

@@ -19,8 +19,6 @@ from bleepstore_console.objects.previews import shown
 from tests.support.accounts import FIRST
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.ci
-
 VALUES = {
     "empty": b"",
     "word": b"soon",

@@ -12,8 +12,6 @@ from bleepstore_console.converters.pool import MAX_OWN_PROCESSES, ConverterPool
 
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = pytest.mark.ci
-
 MODULE = """
 import json, os
 from bleepstore_console.converters.child import MAX_MEMORY, serve

@@ -11,8 +11,6 @@ from tests.support.accounts import FIRST
 from tests.support.query_calls import connect
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def bucket(s3, bucket):

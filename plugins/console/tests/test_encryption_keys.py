@@ -10,8 +10,6 @@ from tests.support.commands import run
 from tests.support.encryption import MODES, encrypting_server, key_file
 from tests.support.status_client import call
 
-pytestmark = pytest.mark.ci
-
 ONE_AT_A_TIME = """
 from bleepstore.keys import outdated_versions
 outdated_versions.SECONDS = 0

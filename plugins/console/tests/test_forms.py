@@ -18,7 +18,6 @@ ENCODED = "application/x-www-form-urlencoded"
 TEN_MB = 10 * 1000 * 1000
 
 
-@pytest.mark.ci
 @given(st.lists(st.sampled_from(["a", "&", "=", "+", "%", "%41", "%C3%BC", "%2", "%26", "%FF"])).map("".join))
 def test_form_that_is_cut_anywhere_has_the_fields_of_the_whole(text):
     async def receive():

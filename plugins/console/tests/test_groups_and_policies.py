@@ -14,8 +14,6 @@ from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.ci
-
 EDIT = "/users/policies/edit"
 
 

@@ -5,13 +5,10 @@ import ssl
 from urllib.parse import urlsplit
 
 import httpx
-import pytest
 
 from tests.support.certificates import Authority
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
-
-pytestmark = pytest.mark.ci
 
 
 def test_plain_http_is_redirected_to_https_on_the_same_port(tmp_path):

@@ -14,8 +14,6 @@ from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 TAG = {"action": "add-tags", "added_tags": "kind = photo"}
 
 

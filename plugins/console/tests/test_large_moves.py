@@ -16,8 +16,6 @@ from starlette.datastructures import FormData
 
 from tests.support.accounts import FIRST
 
-pytestmark = pytest.mark.ci
-
 KEYS = [f"a/{number:02}" for number in range(60)]
 CONDITIONS = ("if-match", "if-none-match")
 

@@ -12,8 +12,6 @@ from tests.support.accounts import FIRST, SECOND
 from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import add_access_key, connect
 
-pytestmark = pytest.mark.ci
-
 KEYS = ["a/1", "a/2", "a/b/3", "a/b/4"]
 SIZE = 10_000
 QUESTION = "changes who has access"

@@ -7,8 +7,6 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 JSON = {"Accept": "application/json"}
 READ_WRITE = ("GetObject", "PutObject", "DeleteObject")
 

@@ -12,8 +12,6 @@ from starlette.datastructures import FormData
 
 from tests.support.accounts import FIRST
 
-pytestmark = pytest.mark.ci
-
 PART = 5 * 1024 * 1024
 CONTENT = b"1" * PART + b"2" * PART + b"end"
 KEY = "a b+ü?.bin"

@@ -12,8 +12,6 @@ from botocore.exceptions import ClientError
 
 from tests.support.accounts import SECOND
 
-pytestmark = pytest.mark.ci
-
 PUBLIC_READ = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject"}
 
 

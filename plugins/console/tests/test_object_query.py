@@ -42,7 +42,6 @@ def test_parquet_is_a_table_of_its_first_rows(console, s3, bucket, tmp_path):
     assert ">SELECT * FROM S3Object s LIMIT 100</textarea>" in page
 
 
-@pytest.mark.ci
 def test_result_of_query_is_escaped_and_links_drop_the_query(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
     query = "SELECT s.city FROM S3Object s WHERE s.people = '230' OR s.city = '</textarea>'"

@@ -9,8 +9,6 @@ import pytest
 from bleepstore_console.file_types import file_type
 from bleepstore_console.folders.ordering import natural
 
-pytestmark = pytest.mark.ci
-
 NAMES = ("IMG_10.jpg", "img_2.jpg", "Zebra.txt", "apple.pdf", "Äpfel.txt")
 """The names are in the order of their sizes and times."""
 FOLDERS = ["f/b 9/", "f/B 10/"]

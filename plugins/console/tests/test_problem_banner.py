@@ -13,8 +13,6 @@ from tests.support.accounts import FIRST, SECOND, Account
 from tests.support.server import ServerProcess
 from tests.support.status_client import problems
 
-pytestmark = pytest.mark.ci
-
 DAMAGE = Problem(kind="broken-shelf", severity="critical", text="It is broken.", remedy="Run `mend --all`.")
 LOSS = Problem(kind="lost-letters", severity="warning", text="3 are lost.", remedy="Resend.", is_loss=True)
 

@@ -53,7 +53,6 @@ def test_later_column_keeps_its_values(monkeypatch, sample, expected):
     assert rows(asyncio.run(converted())) == expected
 
 
-@pytest.mark.ci
 def test_error_before_first_rows_is_page_with_reason(console, sign_in_with, s3, bucket):
     for key in ("a.csv", "a.txt"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"a,b\n1,2\n")

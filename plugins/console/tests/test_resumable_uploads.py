@@ -6,8 +6,6 @@ import json
 import pytest
 from awscrt.checksums import crc64nvme
 
-pytestmark = pytest.mark.ci
-
 MIB = 1024 * 1024
 PART = 8 * MIB
 DATE = 1_600_000_000_123

@@ -2,8 +2,6 @@
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 CHANGES = (
     'class="upload"',
     'data-action="delete"',

@@ -8,8 +8,6 @@ from bleepstore.client import ClientError
 from bleepstore_console.folders.object_search import Search
 from bleepstore_console.rendering import address
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def found(console):

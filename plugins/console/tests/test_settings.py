@@ -15,8 +15,6 @@ from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def page(console, bucket):

@@ -56,7 +56,6 @@ def titles(page):
     return re.findall(">([^<]+)</a>", page.partition('aria-label="Settings"')[2].partition("</nav>")[0])
 
 
-@pytest.mark.ci
 def test_all_tabs_open_as_form_and_as_text(tabs):
     names = titles(tabs.open("versioning"))
     assert (names[:3], len(names)) == (["Versioning", "Policy", "Lifecycle"], 14)
@@ -195,7 +194,6 @@ def test_inventory_is_added_run_edited_and_removed(s3, bucket, other, tabs):
     assert "has no inventory" in tabs.send("inventory", do="remove", id="all")
 
 
-@pytest.mark.ci
 def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_in_with):
     log = {"TargetBucket": other, "TargetPrefix": "a/", "TargetObjectKeyFormat": {"SimplePrefix": {}}}
     s3.put_bucket_logging(Bucket=bucket, BucketLoggingStatus={"LoggingEnabled": log})

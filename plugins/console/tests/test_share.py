@@ -7,10 +7,7 @@ from urllib.parse import parse_qs, urlsplit
 import httpx
 import pytest
 
-pytestmark = pytest.mark.ci
 
-
-@pytest.mark.sample(5)
 @pytest.mark.parametrize("seconds", [3600, 86_400, 604_800])
 def test_link_opens_the_object_without_keys(console, s3, bucket, strange_key, seconds):
     s3.put_object(Bucket=bucket, Key=strange_key, Body=b"shared")

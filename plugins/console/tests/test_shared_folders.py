@@ -5,8 +5,6 @@ import re
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def filled(s3, bucket):

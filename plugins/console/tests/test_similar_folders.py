@@ -6,8 +6,6 @@ import uuid
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 TYPED, OF_MAC = "Zo\u00eb/", "Zoe\u0308/"
 
 

@@ -13,8 +13,6 @@ from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 OLD = {"a/1": b"old", "a/b/2": b"old", "top": b"old"}
 NEW = {"a/1": b"new", "a/added": b"new", "top": b"new"}
 SCRIPT = {"Accept": "application/json"}

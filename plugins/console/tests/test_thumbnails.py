@@ -9,8 +9,6 @@ import pytest
 from bleepstore_console.thumbnails.requests import MAX_SIZE, has_thumbnail
 from PIL import Image, ImageCms
 
-pytestmark = pytest.mark.ci
-
 RED, BLUE = (200, 30, 30), (30, 30, 200)
 
 
@@ -93,7 +91,6 @@ UNUSABLE = {
 }
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", PICTURES)
 def test_thumbnail_shows_first_frame_in_400_pixels(thumbnail_of, name):
     picture = thumbnail_of(PICTURES[name]())
@@ -134,7 +131,6 @@ def test_thumbnail_of_16_bit_grey_is_not_white(thumbnail_of):
     assert is_close(picture.getpixel((9, 9)), (64, 64, 64))
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", UNUSABLE)
 def test_unusable_content_is_refused_and_next_picture_works(ask, name):
     refusal = ask(UNUSABLE[name]())

@@ -113,7 +113,6 @@ def send_form(console, bucket, *files, **query):
     return console.post(f"/buckets/{bucket}/upload", params=query, files=fields)
 
 
-@pytest.mark.ci
 def test_form_stores_files_of_any_size(console, s3, bucket):
     large = bytes(range(256)) * (20 * MIB // 256) + b"end"
     reply = send_form(

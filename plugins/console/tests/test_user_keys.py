@@ -18,8 +18,6 @@ from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 SECRET = "chosen-secret-4711"
 LATER = "2099-01-31T12:00"
 

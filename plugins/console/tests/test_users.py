@@ -14,8 +14,6 @@ from botocore.exceptions import ClientError
 from tests.support.accounts import Account
 from tests.support.minio_admin import minio_admin
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def name() -> str:

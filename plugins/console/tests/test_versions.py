@@ -6,8 +6,6 @@ from datetime import datetime
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def bucket(s3, bucket):

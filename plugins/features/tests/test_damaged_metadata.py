@@ -17,7 +17,7 @@ from bleepstore.upkeep.cleanup import expire_uploads, remove_garbage
 from bleepstore.xml import shapes
 from bleepstore_features.lifecycle.task import Lifecycle
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 EXPIRE = {"expiration": shapes.LifecycleExpiration(days=3)}
 TIDY = {

@@ -7,8 +7,6 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.ci
-
 PARENT = """
 import asyncio, os, pathlib, signal, sys, uvloop
 from bleepstore_metadata_raft.child_process import start_child

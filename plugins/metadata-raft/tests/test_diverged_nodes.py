@@ -23,7 +23,7 @@ from tests.support.waiting import async_wait_for
 
 __all__ = ["nodes"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def test_node_with_different_metadata_stops_and_reports_it(

@@ -16,6 +16,11 @@ from bleepstore.metadata import (
 from bleepstore.metadata import commands as c
 from bleepstore.sqlite import engine as sqlite_engine
 from bleepstore.testing.metadata import MetadataKit
+from bleepstore.testing.metadata.object_tests import ObjectTests
+from bleepstore.testing.metadata.race_tests import RaceTests
+from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
+from bleepstore.testing.metadata.upload_tests import UploadTests
+from bleepstore.testing.metadata.watch_tests import WatchTests
 from bleepstore_metadata_raft import engine as engine_module
 from bleepstore_metadata_raft import in_service, last_contact, writer
 from bleepstore_metadata_raft.clock_check import clock
@@ -26,23 +31,21 @@ from tests.support.waiting import PATIENCE, async_wait_for
 
 __all__ = ["nodes"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
-@pytest.mark.sample(3)
-@pytest.mark.full(  # a node reads its database like the built-in engine, which runs them in CI
-    "test_listing_equals_a_sorted_list",
-    "test_search_finds_the_keys_that_contain_the_text",
-    "test_search_returns_objects_in_each_order",
-    "test_search_words_ignores_case_accents_and_order",
-)
-class TestNode(MetadataKit):
+class TestNodeWrites(ObjectTests, UploadTests, UpkeepTests, WatchTests, RaceTests):
     @pytest.fixture
     def make_engine(
         self, tmp_path: Path, memory_log: Any, monkeypatch: pytest.MonkeyPatch
     ) -> Callable[[], MetadataEngine]:
         monkeypatch.setattr(in_service, "BEAT", 50)  # each agreement on a feature level takes two heartbeats
         return lambda: Node(tmp_path, memory_log)
+
+
+@pytest.mark.full
+class TestNode(TestNodeWrites, MetadataKit):
+    """A node applies commands with the code of the built-in engine, which runs the whole kit in CI."""
 
 
 async def test_nodes_have_one_store_id_and_one_state(nodes: Any) -> None:

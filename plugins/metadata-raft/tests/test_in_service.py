@@ -262,7 +262,6 @@ def long_probation(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(in_service, "PROBATION", (in_service.PROBATION[1],) * 2)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(("size", "stalled"), [(2, 1), (3, 1), (3, 2), (3, 3), (5, 2), (5, 4)])
 def test_each_node_writes_within_5_seconds_after_any_number_of_stalls(size: int, stalled: int) -> None:
     cluster = Stalls(size)
@@ -275,7 +274,6 @@ def test_each_node_writes_within_5_seconds_after_any_number_of_stalls(size: int,
     assert cluster.stale == 0
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("awake", [500, 3000, 12_000])
 @pytest.mark.parametrize("size", [2, 3])
 def test_flapping_node_stops_delaying_the_writes_of_others(size: int, awake: int) -> None:
@@ -343,7 +341,6 @@ def test_node_out_of_service_refuses_writes_unless_it_keeps_up(reason: str) -> N
     assert not service.accepts_writes(now)
 
 
-@pytest.mark.ci
 def test_model_detects_too_short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     """This checks the test above: a node that was taken out may serve reads until its lease ends."""
     monkeypatch.setattr(in_service, "MARGIN", -2500)

@@ -23,7 +23,7 @@ from tests.support.waiting import PATIENCE, async_wait_for
 
 __all__ = ["nodes"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def test_member_starts_if_other_nodes_do_not_answer(nodes: Any, memory_log: Any) -> None:

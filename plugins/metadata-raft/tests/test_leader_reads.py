@@ -19,7 +19,7 @@ from nats.js.errors import ServiceUnavailableError
 from tests.support.ports import free_port
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 ENTRIES = [(index, b"entry %d" % index) for index in range(1, 41)]
 OTHER_ENTRIES = [(index, b"other %d" % index) for index, _ in ENTRIES]
 PASSWORD = "secret"

@@ -18,7 +18,7 @@ from tests.support.waiting import async_wait_for
 
 __all__ = ["nodes"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.full

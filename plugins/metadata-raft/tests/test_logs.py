@@ -18,7 +18,7 @@ from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.ports import free_port
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 class Memory:

@@ -23,7 +23,7 @@ from bleepstore_metadata_raft.nats_server import SYSTEM_USER, USER, NatsCluster,
 from tests.support.ports import free_port
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 PASSWORD = "secret"
 
 

@@ -18,7 +18,7 @@ from tests.support.cluster.node_certificates import issue
 from tests.support.ports import free_port
 from tests.support.waiting import async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 PASSWORD = "the-password"
 
 

@@ -36,7 +36,6 @@ def test_minio_py_decrypts_replies(algorithm, size):
     assert crypto.decrypt(HTTPResponse(io.BytesIO(body), preload_content=False), "the-secret") == b"x" * size
 
 
-@pytest.mark.ci
 async def test_request_of_minio_py_with_several_pieces_is_decrypted():
     body = crypto.encrypt(b"x" * (PIECE + 1), "the-secret")
     assert (await KeyDerivation().key_of(body, SECRET)).decrypt(body) == b"x" * (PIECE + 1)

@@ -3,8 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
 PROGRAM = """
 import sys
 from bleepstore_minio_compat.dialect.rules import MinioDialect
@@ -21,7 +19,6 @@ imported()
 """
 
 
-@pytest.mark.ci
 def test_dialect_imports_no_admin_calls_and_reads_policies_only_at_their_first_use():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert done.stdout.splitlines() == ["False False False", "True False False"]

@@ -135,7 +135,6 @@ def test_changed_values_with_valid_checksum_are_harmless_or_reported(sample):
             sample.assert_original_or_reported(changed, only_content=only_content)
 
 
-@pytest.mark.ci
 def test_flipped_bits_with_valid_checksum_never_change_the_content(sample):
     end = 13 + int.from_bytes(sample.data[9:13])
     generator = random.Random(SEED)

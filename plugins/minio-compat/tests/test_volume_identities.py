@@ -10,8 +10,6 @@ from bleepstore_minio_compat.volume.format.identity_files import Group, Identity
 RELEASES = ("2023-08-23", "2024-02-06", "2024-12-18", "2025-01-20")
 KMS_KEY = b"k" * 32
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture(scope="module")
 def volumes(tmp_path_factory):

@@ -7,8 +7,6 @@ import pytest
 
 from plugins.select.tests.select_queries_in_process import HEADER, LINES, PARQUET, parquet, run
 
-pytestmark = pytest.mark.ci
-
 T = 1798253923856000001
 OBJECTS = {
     "json": (b'{"t": %d}\n{"t": null}\n{"t": %d}\n' % (T, T + 1), LINES),

@@ -18,8 +18,6 @@ from tests.support.waiting import wait_for
 from tests.support.wire.bystander import Bystander
 from tests.support.wire.signed_wire import Unsigned
 
-pytestmark = pytest.mark.ci
-
 ALL = "SELECT * FROM S3Object"
 ROWS = b"".join(b"%d,%b\n" % (number, b"x" * 90) for number in range(60_000))
 BOMB = bz2.compress(b"%b\n" % (b"a" * 99) * 10_000) * 10_000

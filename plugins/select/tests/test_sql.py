@@ -7,8 +7,6 @@ from bleepstore_select.query_error import QueryError
 
 from plugins.select.tests.select_queries_in_process import DOCUMENT, HEADER, LINES, PLAIN, records, run
 
-pytestmark = pytest.mark.ci
-
 RECORD = b"""{"n": 7, "f": 2.5, "Text": "it's", "none": null, "yes": true, "id": 9007199254740993,
     "list": [1, {"Deep": "x"}], "a/b": 1, "colours": ["red", "blue"],
     "time": "2020-02-29T23:30:00+01:00"}"""
@@ -166,7 +164,6 @@ def test_path_in_from_selects_the_records(query, result):
     assert records(data, query, DOCUMENT) == result
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("query", "code", "message"),
     [

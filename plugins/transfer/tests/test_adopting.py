@@ -9,8 +9,6 @@ from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.memory_upstream import Upstream
 
-pytestmark = pytest.mark.ci
-
 HEADERS = {"content-type": "text/plain", "cache-control": "no-store"}
 
 

@@ -73,7 +73,6 @@ def documents(place, name):
     return place.do(read)
 
 
-@pytest.mark.ci
 def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, bucket):
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     ran = run()
@@ -111,7 +110,6 @@ def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucke
     assert b"New" in documents(place, bucket)["policy"]
 
 
-@pytest.mark.ci
 def test_root_key_does_not_count_as_default_encryption_of_the_bucket(run, place, s3, bucket):
     def set_default(**default):
         rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": default}]}
@@ -140,7 +138,6 @@ def test_refused_setting_is_a_finding_and_the_others_are_copied(run, place, s3, 
     assert documents(place, bucket).keys() == {"versioning", "lifecycle", "cors"}
 
 
-@pytest.mark.ci
 def test_default_retention_does_not_lock_the_imported_objects(run, place, s3, bucket):
     s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=LOCK)
     assert run("--settings").code == 0
@@ -172,7 +169,6 @@ def test_keys_without_the_right_for_the_default_class_still_import(run, s3, buck
     assert (ran.code, f"not copied {bucket}: default storage class: not known" in ran.out) == (0, True)
 
 
-@pytest.mark.ci
 def test_dry_run_needs_no_store_and_creates_none(run, place, bucket):
     ran = run("--dry-run", "--settings", "--replica")
     assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 object, 3 to set, 1 to import: clean")

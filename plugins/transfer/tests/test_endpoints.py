@@ -209,7 +209,6 @@ def test_inaccessible_bucket_ends_the_run_with_one_error(filled, s3, url, monkey
         assert "403" in ran.err or "SignatureDoesNotMatch" in ran.err
 
 
-@pytest.mark.sample(3)
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("source", "options", "says"),

@@ -108,7 +108,6 @@ def test_export_with_such_objects_is_imported(place, make_place, tmp_path):
     assert other.keys("photos") == ["2026/cat.jpg/xl.meta"]
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("format", ["xl-single", "fs"])
 def test_serve_refuses_a_volume_and_writes_nothing(launch, tmp_path, files, format):
     volume = make_volume(tmp_path / "minio", format)

@@ -12,8 +12,6 @@ from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.upkeep.rescanning import upstream_listing
 from bleepstore_transfer import rescan_command
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture(params=[False, True], ids=["generations", "ETags"])
 def upstream(request) -> Upstream:

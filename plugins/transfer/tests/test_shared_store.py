@@ -49,7 +49,6 @@ def files(folder: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in (folder / "photos").iterdir()}
 
 
-@pytest.mark.ci
 async def test_import_and_export_work_while_the_server_runs(app, tree, tmp_path, capsys):
     data = tmp_path / "data"
     assert await run("import", data, tree) == 0
@@ -63,7 +62,6 @@ async def test_import_and_export_work_while_the_server_runs(app, tree, tmp_path,
     assert app.services.metadata.is_writer
 
 
-@pytest.mark.ci
 async def test_import_ends_in_order_when_the_server_does(app, tree, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(engine, "ROLE_TIMEOUT", 0.1)
     submit = engine.CommandClient.submit

@@ -13,8 +13,6 @@ from bleepstore.storage.file_names import ESCAPED
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore_transfer.tree_names import INDEX, PARTIAL
 
-pytestmark = pytest.mark.ci
-
 HOSTILE = [
     "../../up",
     "/etc/passwd",

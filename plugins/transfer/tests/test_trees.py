@@ -13,8 +13,6 @@ from bleepstore.metadata.commands import CreateBucket, DeleteObject
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def tree(tmp_path: Path) -> Path:

@@ -8,8 +8,6 @@ import pytest
 from tests.support.accounts import SECOND
 from tests.support.encryption import ARN, KIB, MIB, MODES, content, mode_of, refused, to_read, upload_in_parts
 
-pytestmark = pytest.mark.quick
-
 SSE = "s3:x-amz-server-side-encryption"
 S3 = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
 KMS = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "alias/one"}}

@@ -2,7 +2,6 @@
 
 import json
 
-import pytest
 from bleepstore.keys.outdated_versions import OutdatedVersions, Position
 from bleepstore.keys.rekey_command import Rekey
 from bleepstore.metadata import Encryption
@@ -41,7 +40,6 @@ async def outdated(store):
     return versions.counts
 
 
-@pytest.mark.quick
 def test_rekey_finishes_and_rewrites_copies_that_run_or_begin_during_it(tmp_path):
     async def work(store):
         await fill(store)

@@ -80,7 +80,6 @@ def test_secret_is_typed_without_echo(connect, name):
     assert signs(connect, name, "typed-secret")
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("options", "stdin", "cause"),
     [

@@ -9,8 +9,6 @@ import pytest
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow, deny
 
-pytestmark = pytest.mark.quick
-
 TAGS = [{"Key": "a", "Value": "b"}]
 
 

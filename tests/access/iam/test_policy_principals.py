@@ -10,8 +10,6 @@ from tests.support.accounts import FIRST
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow, deny, policy
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def put(s3, bucket):

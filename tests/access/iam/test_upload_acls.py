@@ -76,7 +76,6 @@ def client_of(connect):
     return lambda pair: connect("s3", pair, signature_version="s3v4")
 
 
-@pytest.mark.quick
 def test_upload_with_private_acl_needs_only_put_object(client_of, s3, new_user, bucket):
     """Wire trap 35."""
     client = client_of(new_user(allow(RIGHTS)))

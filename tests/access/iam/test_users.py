@@ -5,8 +5,6 @@ import pytest
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow, deny, policy
 
-pytestmark = pytest.mark.quick
-
 
 def test_user_has_only_the_rights_of_its_inline_policy(s3, connect, new_user, bucket):
     user = connect("s3", new_user(allow("s3:GetObject", f"{bucket}/*"), deny("s3:*", f"{bucket}/private/*")))

@@ -81,7 +81,6 @@ def test_link_for_a_host_that_the_key_has_used_names_both_hosts(own):
         ("outer:1234", {"Host": "outer", "X-Forwarded-Port": "1234"}),
     ],
 )
-@pytest.mark.sample(2)
 def test_changed_host_is_found_among_the_candidates(own, signed, headers):
     signed = signed.format(port=own.port)
     headers = {name: value.format(port=own.port) for name, value in headers.items()}
@@ -153,7 +152,6 @@ def test_missing_signed_header_is_named(own):
         ("{}\n", "ends with a line break"),
     ],
 )
-@pytest.mark.sample(2)
 def test_secret_with_further_characters_is_described_but_not_shown(own, version, form, mistake):
     s3 = client(own.url, version, Account(FIRST.access_key, form.format(FIRST.secret_key)))
     cause = cause_of_call(own, s3.list_objects_v2, Bucket="photos", Prefix="a b/")
@@ -190,7 +188,6 @@ def test_session_and_sts_get_the_cause_of_a_wrong_secret(own):
         ("a//b", "a//b", "a/b", "The path was signed with a doubled slash"),
     ],
 )
-@pytest.mark.sample(3)
 def test_changed_path_has_its_cause(own, version, key, old, new, mistake):
     assert cause_of_link(own, link(own.url, version, key=key).replace(old, new, 1)).startswith(mistake)
 

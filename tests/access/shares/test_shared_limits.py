@@ -59,7 +59,6 @@ def test_unfinished_documents_leave_memory_for_other_accounts_and_for_iam(tmp_pa
         assert client(quiet, "sts").get_caller_identity()["Account"]
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("http", ["fast", "asgi"])
 def test_account_with_all_connections_loses_one_to_another_account(tmp_path, http):
     settings = {"http": http, "limits": {"connections": 8}}

@@ -64,7 +64,7 @@ def test_share_replaces_the_limit_and_the_listing_is_still_compared(aging, reque
     assert "Sent 1 bad file again" in aging.later()
 
 
-@pytest.mark.quick
+@pytest.mark.ci
 @pytest.mark.parametrize(("share", "days"), [("1/30", 30), ("5%", 20), ("0.25 %", 400), ("100%", 1)])
 def test_each_file_has_one_turn_in_the_days_of_a_share(share, days):
     fraction, start = BackupSettings(check_share=share).daily_share(), 20_000
@@ -72,7 +72,7 @@ def test_each_file_has_one_turn_in_the_days_of_a_share(share, days):
     assert sorted(turns) == [*range(256)]
 
 
-@pytest.mark.quick
+@pytest.mark.ci
 @pytest.mark.parametrize("share", ["5", "0.5", "-1%", "101%", "2/1", "1/0", "all", "5%\n"])
 def test_invalid_share_is_refused(share):
     with pytest.raises(ValueError, match="check_share: expected a share"):

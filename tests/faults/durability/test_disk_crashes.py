@@ -10,15 +10,13 @@ from tests.faults.durability.recording import Cut
 from tests.faults.durability.store_model import Violation
 from tests.support.forking import shared_warm
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
-@pytest.mark.full
 def test_kills_during_adds_and_drains_lose_nothing(tmp_path):
     assert kill_rounds(tmp_path / "server", workers=2, rounds=4, seed="tests").acknowledged > 0
 
 
-@pytest.mark.full
 def test_power_cuts_during_adds_and_drains_lose_nothing(tmp_path):
     recording = record(tmp_path, workers=1, commands=3, seed="tests")
     assert any(entry.kind is Kind.UNLINK and "/blobs/" in entry.path for entry in recording.entries)
@@ -26,7 +24,6 @@ def test_power_cuts_during_adds_and_drains_lose_nothing(tmp_path):
     assert check_cuts(recording, shared_warm(), cuts(recording, 6, "tests")) == 6
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("fault", ["MOVED_BYTES_UNSYNCED", "MOVED_NAMES_UNSYNCED"])
 def test_power_cut_finds_a_move_without_sync(fault, tmp_path):
     recording = record(tmp_path, workers=1, commands=3, seed="tests", prelude=getattr(broken_servers, fault))

@@ -123,7 +123,7 @@ def warm(faults: DiskFaults) -> Iterator[Warm]:
     warm.close()
 
 
-@pytest.fixture(params=[1, 2], ids=["1 worker", "2 workers"])
+@pytest.fixture(params=[pytest.param(1, marks=pytest.mark.full), 2], ids=["1 worker", "2 workers"])
 def store(
     request: pytest.FixtureRequest, warm: Warm, tmp_path_factory: pytest.TempPathFactory, faults: DiskFaults
 ) -> Iterator[Store]:
@@ -140,7 +140,6 @@ def store(
 # --- no room --------------------------------------------------------------------------------------------
 
 
-@pytest.mark.sample(2)
 def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faults: DiskFaults) -> None:
     address = store.client.address
     with faults.failing(writes=errno.ENOSPC, makes=errno.ENOSPC):
@@ -155,7 +154,6 @@ def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faul
     store.end()
 
 
-@pytest.mark.sample(2)
 def test_full_disk_refuses_writes_and_allows_reads_and_deletes(store: Store, faults: DiskFaults) -> None:
     """Unlike the tests with real disks, it needs no root."""
     with faults.failing(writes=UNTIL_RELIEVED, makes=errno.ENOSPC):
@@ -302,7 +300,6 @@ def can_mount() -> bool:
 
 if can_mount():  # for whom cannot, the test above has to do
 
-    @pytest.mark.sample(2)
     @pytest.mark.parametrize("workers", [1, 2])
     def test_a_real_disk_is_filled_to_its_last_byte(workers: int, tmp_path: Path) -> None:
         filled(tmp_path / "server", workers)
@@ -311,14 +308,12 @@ if can_mount():  # for whom cannot, the test above has to do
     def test_batch_delete_empties_a_full_disk(workers: int, size: int, tmp_path: Path) -> None:
         emptied_by_jobs(tmp_path / "server", workers, size)
 
-    @pytest.mark.sample(2)
     @pytest.mark.parametrize("restart", [False, True], ids=["running", "killed"])
     def test_small_objects_that_fill_a_disk_can_be_deleted_and_make_room_for_a_large_one(
         restart: bool, tmp_path: Path
     ) -> None:
         emptied(tmp_path / "server", restart=restart)
 
-    @pytest.mark.sample(2)
     @pytest.mark.parametrize("workers", [1, 2])
     def test_file_system_mounted_over_the_data_gets_no_new_store(workers: int, tmp_path: Path) -> None:
         covered(tmp_path / "server", workers)
@@ -336,7 +331,6 @@ def fill(store: Store, size: int) -> Answer:
 # --- no way to write ------------------------------------------------------------------------------------
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("number", [errno.EROFS, errno.EACCES, errno.EIO])
 def test_a_folder_that_takes_no_files_spoils_large_objects_only(
     number: int, store: Store, faults: DiskFaults
@@ -358,7 +352,6 @@ def test_a_blob_that_cannot_be_synced_is_not_acknowledged(store: Store, faults: 
     store.end()
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("fault", [{"writes": errno.EROFS}, {"syncs": errno.EIO}], ids=["write", "sync"])
 def test_a_commit_that_fails_makes_metadata_read_only_until_the_disk_works(
     fault: dict[str, int], store: Store, faults: DiskFaults
@@ -378,7 +371,6 @@ def test_a_commit_that_fails_makes_metadata_read_only_until_the_disk_works(
 # --- no folder ------------------------------------------------------------------------------------------
 
 
-@pytest.mark.sample(2)
 def test_blobs_that_went_away_come_back(store: Store) -> None:
     objects = store.data / "objects"
     away = objects.rename(objects.with_name("away"))
@@ -390,7 +382,6 @@ def test_blobs_that_went_away_come_back(store: Store) -> None:
     store.end()
 
 
-@pytest.mark.sample(2)
 def test_server_whose_folder_was_moved_away_acknowledges_nothing(store: Store) -> None:
     away = store.data.rename(store.data.with_name("away"))
     assert store.health() == (200, 503)

@@ -7,7 +7,6 @@ import pytest
 from tests.faults.durability.event_kills import run
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("workers", [1, 2])
 def test_event_of_each_acknowledged_write_arrives_after_kills(workers: int, tmp_path: Path) -> None:
     """Wire trap 150"""

@@ -65,7 +65,6 @@ def open_connection(server: ServerProcess) -> socket.socket:
     return connection
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("which", ["writer", "another worker"])
 def test_write_that_its_client_gave_up_does_not_replace_a_newer_one(
     server: ServerProcess, which: str

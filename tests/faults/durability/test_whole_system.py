@@ -164,7 +164,6 @@ def test_a_multipart_upload_goes_on_after_the_server_was_killed(server: ServerPr
     assert hashlib.sha256(reply["Body"].read()).digest() == hashlib.sha256(whole).digest()
 
 
-@pytest.mark.quick
 def test_acknowledged_changes_survive_an_immediate_kill(server: ServerProcess) -> None:
     s3 = client_of(server)
     s3.create_bucket(Bucket="kept")

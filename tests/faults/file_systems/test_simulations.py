@@ -51,8 +51,15 @@ def problems(drive, server):
     return json.loads(drive.run(*words, status=1))["problems"]
 
 
-@pytest.mark.sample(3)
-@pytest.mark.parametrize("name", ["nfs", "no-sockets", "created-lock", "smb-on-macos"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "nfs",
+        "smb-on-macos",
+        pytest.param("no-sockets", marks=pytest.mark.full),
+        pytest.param("created-lock", marks=pytest.mark.full),
+    ],
+)
 def test_running_server_is_backed_up_and_restored(simulate, name):
     drive = simulate(name, prelude=SMB_ON_MACOS if name == "smb-on-macos" else "")
     server = fill(drive.server(workers=2).start())

@@ -218,7 +218,6 @@ def test_bucket_is_new_and_private_and_has_no_deleted_objects(start):
         other.get_object(Bucket=f"{FOUND}-2", Key=f"{FOUND}/theirs")
 
 
-@pytest.mark.full
 def test_nameless_files_of_a_store_without_encryption_keep_their_file_names(start):
     store = start(**WITHOUT_LABELS)
     store.put("file", RANDOM)
@@ -252,7 +251,6 @@ def test_nameless_ciphertext_is_decrypted_or_listed(start, has_keys):
     assert sum("look random" in line for line in store.findings("lost")) == (2 if has_keys else 3)
 
 
-@pytest.mark.full
 def test_pieces_of_a_rekeyed_object_are_joined(start):
     store = start()
     store.put("large", RANDOM, "s3")

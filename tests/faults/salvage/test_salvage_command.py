@@ -61,7 +61,6 @@ def salvage(old: ServerProcess, new: ServerProcess, *options: object, status: in
     return done.stdout + done.stderr
 
 
-@pytest.mark.quick
 def test_store_of_a_killed_server_is_salvaged_and_not_changed(old: ServerProcess, new: ServerProcess) -> None:
     client(old).delete_object(Bucket="kept", Key="empty")
     old.kill()

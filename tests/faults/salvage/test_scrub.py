@@ -234,7 +234,6 @@ def test_missing_blob_is_told_with_the_object_it_is_a_part_of(store: Store) -> N
         assert summary["missing"] == 1
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("change", ["DELETE FROM inline", "UPDATE inline SET data = zeroblob(length(data))"])
 def test_damaged_inline_object_is_found_and_never_read(store: Store, change: str) -> None:
     database = sqlite3.connect(store.data / "metadata.db")

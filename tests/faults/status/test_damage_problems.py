@@ -99,7 +99,6 @@ def test_scrub_finds_damage_and_ends_it_after_the_file_is_put_back(server):
     assert status(server)["last_scrub"]
 
 
-@pytest.mark.full
 def test_read_finds_damaged_object_in_the_database(server):
     put(server, "small", size=100)
     with closing(sqlite3.connect(server.directory / "data" / "metadata.db")) as database, database:

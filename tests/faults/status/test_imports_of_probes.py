@@ -1,13 +1,11 @@
 """Each server gets health checks and ``bleepstore status``, so their imports count for its idle memory."""
 
 import httpx
-import pytest
 
 from tests.support.commands import run
 from tests.support.server import ServerProcess
 
 
-@pytest.mark.ci
 def test_health_checks_and_status_import_neither_starlette_nor_other_calls(tmp_path):
     server = ServerProcess(tmp_path, environ={"PYTHONPROFILEIMPORTTIME": "1"}, forked=False).start()
     try:

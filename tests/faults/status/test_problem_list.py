@@ -48,7 +48,6 @@ def gauge(server):
         return [line for line in reply.read().decode().splitlines() if line.startswith("bleepstore_problems")]
 
 
-@pytest.mark.quick
 def test_status_of_healthy_server_has_no_problems_and_has_size_and_space(server):
     for account, bucket in ((server.accounts[0], "first"), (SECOND, "second")):
         server.client(account).create_bucket(Bucket=bucket)

@@ -79,7 +79,6 @@ def restore_and_read(server, saved):
     assert server.start().read("bucket", "key") == bytes(100_000)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("reason", "workers"),
     [

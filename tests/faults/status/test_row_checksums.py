@@ -55,7 +55,6 @@ def change(server, statement, *, is_old=False):
 
 
 @pytest.mark.ci
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "damage",
     [

@@ -11,7 +11,7 @@ from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 LONG = "a_long_name_without_any_spaces_" * 3 + ".jpg"
 EDITOR = "/users/policies/edit?group=editors&name=drafts"

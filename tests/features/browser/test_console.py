@@ -32,6 +32,7 @@ def filled(s3, make_bucket):
     return bucket
 
 
+@pytest.mark.ci
 def test_page_without_scripts_of_others_loads_its_own(console, server, filled):
     """The policy forbids nothing that the pages need."""
     console.go(f"{server.console}/buckets/{filled}?object=pixel.gif")
@@ -39,7 +40,6 @@ def test_page_without_scripts_of_others_loads_its_own(console, server, filled):
     assert console.run("return getComputedStyle(document.querySelector('.frame')).display") == "grid"
 
 
-@pytest.mark.full
 def test_key_with_markup_is_text(console, server, s3, filled):
     s3.put_object(Bucket=filled, Key=MARKUP, Body=b"<script>document.title = 'run'</script>")
     console.go(f"{server.console}/buckets/{filled}?object={quote(MARKUP)}")
@@ -61,6 +61,7 @@ ACT = """
 """
 
 
+@pytest.mark.ci
 def test_uploaded_page_cannot_act_for_the_person_who_is_signed_in(console, server, s3, make_bucket):
     bucket = make_bucket()
     body = b"<!doctype html><title>uploaded</title>"
@@ -72,14 +73,12 @@ def test_uploaded_page_cannot_act_for_the_person_who_is_signed_in(console, serve
     assert "made-by-a-page" not in [one["Name"] for one in s3.list_buckets()["Buckets"]]
 
 
-@pytest.mark.full
 def test_form_of_another_site_cannot_act(console, server, s3, elsewhere):
     console.go(elsewhere.make())
     console.run(ACT, server.console, "made-by-a-site")
     assert "made-by-a-site" not in [one["Name"] for one in s3.list_buckets()["Buckets"]]
 
 
-@pytest.mark.full
 def test_console_works_over_plain_http_by_host_name(browser, server, s3, filled, tmp_path):
     """Browsers keep some functions from pages that have neither HTTPS nor a local address."""
     address = server.console.replace("127.0.0.1", "store.test")
@@ -95,7 +94,6 @@ def test_console_works_over_plain_http_by_host_name(browser, server, s3, filled,
     assert s3.get_object(Bucket=filled, Key="chosen.txt")["Body"].read() == b"content"
 
 
-@pytest.mark.full
 def test_picture_for_the_manual_is_small_and_shows_a_picture(browser, tmp_path):
     server = ServerProcess(tmp_path / "server", forked=False)
     try:

@@ -1,9 +1,6 @@
 """Recent requests in the console while they arrive, and the link that a person copies."""
 
 import httpx
-import pytest
-
-pytestmark = pytest.mark.full
 
 APPEARS = """
 const [text, seconds] = arguments;

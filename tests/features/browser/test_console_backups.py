@@ -7,7 +7,7 @@ from tests.faults.backups.scheduled import backing_up
 from tests.features.browser.console_sign_in import sign_in
 from tests.features.browser.screen_checks import faults_of_screen
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 LONG = "2026/tax_" + "a_long_name_without_any_spaces_" * 3 + ".txt"
 SHOWS = "return document.readyState === 'complete' && !!document.querySelector(arguments[0])"

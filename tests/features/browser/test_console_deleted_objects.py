@@ -7,7 +7,7 @@ from tests.support.accounts import FIRST
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 NAMES = "[...document.querySelectorAll('tbody .name')].map((cell) => cell.textContent).join()"
 

@@ -40,7 +40,6 @@ def act(browser, script, notice):
     browser.wait(NOTICE, notice)
 
 
-@pytest.mark.full
 def test_deletion_and_its_undo_change_only_the_selected_keys(browser, keys):
     browser.run(SELECT, list(SELECTED))
     act(browser, "$('#list .selection [data-action=delete]').click()", "Deleted 6 objects.")
@@ -49,7 +48,6 @@ def test_deletion_and_its_undo_change_only_the_selected_keys(browser, keys):
     assert (keys(), browser.url.endswith("?prefix=in%0D/")) == (KEYS, True)
 
 
-@pytest.mark.full
 def test_copy_and_upload_stay_in_their_folder(browser, keys):
     browser.run(SELECT, list(SELECTED))
     browser.run("document.querySelector('#list .selection [data-action=copy]').click()")
@@ -60,6 +58,7 @@ def test_copy_and_upload_stay_in_their_folder(browser, keys):
     assert keys() - KEYS == copies | {f"{FOLDER}new"}
 
 
+@pytest.mark.ci
 def test_uploads_get_the_same_numbers_as_moves(browser, keys):
     names = ["a.b/cat.jpg", "a.b/cat", "logs.tar.gz", ".profile", ".tar.gz", "a.", "a.b.c", "a.tar", "a\n.b"]
     script = """

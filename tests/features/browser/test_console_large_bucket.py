@@ -9,7 +9,7 @@ from tests.features.browser.console_sign_in import sign_in
 from tests.features.browser.million_keys import AIM, KEYS, open_folder, start_filled
 from tests.support.server import ServerProcess
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 MIN_ROUNDS, MAX_ROUNDS = 3, 30
 COUNTED_PAGES = 10

@@ -8,8 +8,6 @@ import pytest
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.full
-
 ACT = """
 async function act() {
   const body = new URLSearchParams({key: 'victim', prefix: ''});
@@ -37,7 +35,6 @@ def test_script_can_act_from_a_page_of_the_console(browser, console, bucket, vic
     assert not victim()
 
 
-@pytest.mark.sample(3)
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("content_type", "content"),

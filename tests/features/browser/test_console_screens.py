@@ -19,7 +19,7 @@ from tests.support.server import ServerProcess
 from tests.support.status_client import problems
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 LONG = "a_long_name_without_any_spaces_" * 3 + ".txt"
 PHOTOS = "/buckets/photos"

@@ -39,7 +39,6 @@ def folder(browser, server, s3, bucket):
     return address
 
 
-@pytest.mark.full
 def test_typed_text_is_searched_in_the_whole_bucket(browser, folder):
     for text, keys in (
         ("CATE", "dogs/category"),
@@ -53,7 +52,6 @@ def test_typed_text_is_searched_in_the_whole_bucket(browser, folder):
     assert browser.wait(FOUND, "s/c") == "found: cats/c,dogs/category"
 
 
-@pytest.mark.full
 def test_folder_is_shown_again_without_text(browser, folder):
     browser.run(TYPE, "rex")
     browser.wait(FOUND, "rex")
@@ -62,7 +60,6 @@ def test_folder_is_shown_again_without_text(browser, folder):
     assert browser.url == folder
 
 
-@pytest.mark.full
 def test_objects_are_chosen_by_keyboard(browser, folder):
     for key, shift, control, chosen in (
         ("ArrowDown", False, False, []),

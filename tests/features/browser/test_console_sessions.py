@@ -11,7 +11,7 @@ from tests.support.accounts import FIRST, SECOND
 from tests.support.relay import Relay
 from tests.support.server import ServerProcess
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 
 @pytest.fixture

@@ -18,8 +18,6 @@ from tests.support.relay import Relay
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.full
-
 MIB = 1024 * 1024
 PART = 8 * MIB
 SIZE = int(os.environ.get("CONSOLE_UPLOAD_MIB", "256")) * MIB

@@ -2,13 +2,10 @@
 
 import uuid
 
-import pytest
 from bleepstore.terminal import format_time
 
 from tests.features.browser.console_sign_in import sign_in
 from tests.support.accounts import Account
-
-pytestmark = pytest.mark.full
 
 SEND = """
 let field;

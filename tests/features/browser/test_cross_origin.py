@@ -60,6 +60,7 @@ def names(s3, bucket):
 # --- what the rules allow ---------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_a_page_uploads_by_a_presigned_put_and_reads_its_etag(page, s3, bucket, presigned):
     url = presigned("PUT", "a key+ü.txt", ContentType="text/x-page", Metadata={"from": "a page"})
     headers = {"Content-Type": "text/x-page", "x-amz-meta-from": "a page"}
@@ -71,7 +72,6 @@ def test_a_page_uploads_by_a_presigned_put_and_reads_its_etag(page, s3, bucket, 
     assert (stored["ContentType"], stored["Metadata"]) == ("text/x-page", {"from": "a page"})
 
 
-@pytest.mark.full
 def test_a_page_uploads_a_large_blob_and_sees_its_progress(page, s3, bucket, presigned):
     script = """
         const [url, size] = arguments;
@@ -92,7 +92,6 @@ def test_a_page_uploads_a_large_blob_and_sees_its_progress(page, s3, bucket, pre
     assert stored == hashlib.md5((bytes(range(251)) * (20 * MIB // 251 + 1))[: 20 * MIB]).hexdigest()
 
 
-@pytest.mark.full
 def test_a_page_uploads_the_parts_of_an_object(page, s3, bucket):
     upload = s3.create_multipart_upload(Bucket=bucket, Key="k")["UploadId"]
     parts = []
@@ -105,6 +104,7 @@ def test_a_page_uploads_the_parts_of_an_object(page, s3, bucket):
     assert s3.head_object(Bucket=bucket, Key="k")["ContentLength"] == 5 * MIB + 10
 
 
+@pytest.mark.ci
 def test_a_page_uploads_by_a_form_that_it_fills(page, s3, bucket):
     """Wire trap 15."""
     wanted = {"success_action_status": "201", "Content-Type": "text/plain", "x-amz-meta-from": "ü"}
@@ -118,7 +118,6 @@ def test_a_page_uploads_by_a_form_that_it_fills(page, s3, bucket):
     assert "<Key>up/a name.txt</Key>" in answer["text"]
 
 
-@pytest.mark.full
 def test_a_form_of_a_page_without_scripts_leads_back_to_the_site(browser, app, s3, bucket, tmp_path: Path):
     """Wire trap 15: a plain form needs no rule, it is no request of a script."""
     done = app.make("done")
@@ -140,6 +139,7 @@ def test_a_form_of_a_page_without_scripts_leads_back_to_the_site(browser, app, s
     assert found == {"bucket": bucket, "key": file.name, "etag": stored["ETag"]}
 
 
+@pytest.mark.ci
 def test_a_page_reads_an_object_and_the_headers_that_are_exposed(page, s3, bucket, presigned):
     made = s3.put_object(Bucket=bucket, Key="k", Body=b"content", Metadata={"from": "here", "other": "x"})
     answer = page.run(FETCH, presigned("GET"), {})
@@ -149,6 +149,7 @@ def test_a_page_reads_an_object_and_the_headers_that_are_exposed(page, s3, bucke
     assert not {"x-amz-meta-other", "x-amz-request-id", "server"} & answer["headers"].keys()
 
 
+@pytest.mark.ci
 def test_a_page_reads_a_range(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"0123456789")
     answer = page.run(FETCH, presigned("GET"), {"headers": {"Range": "bytes=2-4"}})
@@ -156,17 +157,20 @@ def test_a_page_reads_a_range(page, s3, bucket, presigned):
     assert answer["headers"]["content-range"] == "bytes 2-4/10"
 
 
+@pytest.mark.ci
 def test_a_header_that_a_page_adds_is_asked_about_first(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     answer = page.run(FETCH, presigned("GET"), {"headers": {"x-page": "1"}})
     assert (answer["status"], answer["text"]) == (200, "content")
 
 
+@pytest.mark.ci
 def test_a_page_reads_with_its_credentials_where_the_rule_names_its_origin(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     assert page.run(FETCH, presigned("GET"), {"credentials": "include"})["text"] == "content"
 
 
+@pytest.mark.ci
 def test_a_page_reads_why_it_was_refused(page, bucket, presigned):
     answer = page.run(FETCH, presigned("GET") + "0", {})
     assert answer["status"] == 403
@@ -174,7 +178,6 @@ def test_a_page_reads_why_it_was_refused(page, bucket, presigned):
     assert page.run(FETCH, presigned("GET", "missing"), {})["status"] == 404
 
 
-@pytest.mark.full
 def test_cached_reply_for_one_origin_is_not_used_for_another(
     browser, app, elsewhere, s3, make_bucket, presigned
 ):
@@ -186,6 +189,7 @@ def test_cached_reply_for_one_origin_is_not_used_for_another(
         assert browser.run(FETCH, url, {})["text"] == "content"
 
 
+@pytest.mark.ci
 def test_an_image_that_was_shown_can_be_read_too(page, s3, bucket, presigned):
     """What the browser got for the image, without an Origin, is in its cache."""
     s3.put_object(Bucket=bucket, Key="k", Body=PIXEL, ContentType="image/gif", CacheControl="max-age=3600")
@@ -203,6 +207,7 @@ def test_an_image_that_was_shown_can_be_read_too(page, s3, bucket, presigned):
 # --- what they do not -------------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_a_page_of_another_origin_may_not_read(foreign, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     assert foreign.run(FETCH, presigned("GET"), {}) == REFUSED
@@ -211,29 +216,34 @@ def test_a_page_of_another_origin_may_not_read(foreign, s3, bucket, presigned):
     assert (opaque["type"], opaque["status"], opaque["text"]) == ("opaque", 0, "")
 
 
+@pytest.mark.ci
 def test_a_page_of_another_origin_may_not_write(foreign, s3, bucket, presigned):
     assert foreign.run(FETCH, presigned("PUT"), {"method": "PUT", "body": "x"}) == REFUSED
     assert names(s3, bucket) == []
 
 
+@pytest.mark.ci
 def test_a_page_of_another_origin_does_not_read_what_its_form_did(foreign, s3, bucket):
     """A form needs no preflight, so who has a signed one may send it; S3 does the same."""
     form = s3.generate_presigned_post(bucket, "k")
     assert foreign.run(FILL, form["url"], form["fields"], "content") == REFUSED
 
 
+@pytest.mark.ci
 def test_a_method_that_no_rule_allows_is_not_sent(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     assert page.run(FETCH, presigned("DELETE"), {"method": "DELETE"}) == REFUSED
     assert names(s3, bucket) == ["k"]
 
 
+@pytest.mark.ci
 def test_a_header_that_no_rule_allows_is_not_sent(page, s3, bucket, presigned):
     options = {"method": "PUT", "headers": {"x-amz-acl": "private"}, "body": "x"}
     assert page.run(FETCH, presigned("PUT"), options) == REFUSED
     assert names(s3, bucket) == []
 
 
+@pytest.mark.ci
 def test_without_rules_a_page_may_neither_read_nor_write(page, s3, make_bucket, presigned):
     closed = make_bucket()
     s3.put_object(Bucket=closed, Key="k", Body=b"content")
@@ -242,6 +252,7 @@ def test_without_rules_a_page_may_neither_read_nor_write(page, s3, make_bucket, 
     assert names(s3, closed) == ["k"]
 
 
+@pytest.mark.ci
 def test_rules_that_are_deleted_hold_no_longer(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     assert page.run(FETCH, presigned("GET"), {})["status"] == 200
@@ -249,7 +260,6 @@ def test_rules_that_are_deleted_hold_no_longer(page, s3, bucket, presigned):
     assert page.run(FETCH, presigned("GET"), {"cache": "no-store"}) == REFUSED
 
 
-@pytest.mark.full
 def test_wildcard_origin_allows_no_credentials(foreign, s3, make_bucket, presigned):
     everybody = make_bucket({"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]})
     s3.put_object(Bucket=everybody, Key="k", Body=b"content")
@@ -258,6 +268,7 @@ def test_wildcard_origin_allows_no_credentials(foreign, s3, make_bucket, presign
     assert foreign.run(FETCH, url, {"credentials": "include"}) == REFUSED
 
 
+@pytest.mark.ci
 def test_a_public_object_is_read_without_a_signature(page, s3, server, bucket):
     statement = {
         "Effect": "Allow",
@@ -276,6 +287,7 @@ def test_a_public_object_is_read_without_a_signature(page, s3, server, bucket):
 # --- what the administrator reads -------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("version", ["s3v4", "s3"])
 def test_upload_of_form_data_to_a_link_has_its_cause(page, server, bucket, version):
     s3 = connect(server.url, "s3", FIRST, signature_version=version)

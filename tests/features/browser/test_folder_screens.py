@@ -6,7 +6,7 @@ from tests.features.browser.console_picture import photo
 from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
 from tests.support.accounts import FIRST
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 FOLDER = "/buckets/team-files?prefix=2026/"
 LIST, GRID = f"{FOLDER}&view=list", f"{FOLDER}&view=grid"

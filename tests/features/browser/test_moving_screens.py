@@ -8,7 +8,7 @@ from tests.support.commands import run
 from tests.support.iam_policies import allow, policy
 from tests.support.query_calls import connect
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 MARKUP = "<img src=x onerror=alert(1)>"
 LONG = "a_long_name_without_any_spaces_" * 3

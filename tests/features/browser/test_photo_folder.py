@@ -9,7 +9,7 @@ from tests.features.browser.console_picture import photo
 from tests.features.browser.console_sign_in import sign_in
 from tests.support.accounts import FIRST, Account
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 PAGE = 200
 KEYS = "return [...document.querySelectorAll('#objects [data-key]')].map((row) => row.dataset.key)"

@@ -6,7 +6,7 @@ from tests.features.browser.console_picture import landscape
 from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
 from tests.support.accounts import FIRST
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 README = """# Trip to the hills
 

@@ -11,7 +11,7 @@ from tests.modes.folders.folder_server import folder_server, write
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 POST = """
 const [path, fields] = arguments;

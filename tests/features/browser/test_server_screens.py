@@ -93,14 +93,12 @@ def store(tmp_path_factory, app):
     assert "Traceback" not in server.log.read_text()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", SCREENS)
 def test_screen_has_no_fault_of_accessibility_and_fits(browser, store, name):
     open_screen(browser, store, FIRST, SCREENS[name])
     assert faults_of_screen(browser, name) == []
 
 
-@pytest.mark.full
 def test_sidebar_stays_in_view_with_many_buckets(browser, store):
     open_screen(browser, store, FIRST, Screen("/manual/docs/operate/configuration.md", ".manual"))
     top, bottom, height, scrolled = browser.run(
@@ -114,7 +112,6 @@ def test_sidebar_stays_in_view_with_many_buckets(browser, store):
     assert 0 <= top < bottom <= height
 
 
-@pytest.mark.full
 def test_list_of_buckets_scrolls_to_the_open_one(browser, store):
     open_screen(browser, store, FIRST, Screen("/buckets/project-29", ".buckets [aria-current]"))
     assert browser.run(
@@ -126,7 +123,6 @@ def test_list_of_buckets_scrolls_to_the_open_one(browser, store):
     )
 
 
-@pytest.mark.full
 def test_scripts_write_sizes_as_the_command_line_does(browser, store):
     sizes = [
         0,

@@ -9,7 +9,7 @@ from tests.features.browser.screen_checks import Screen, faults_of_screen, open_
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 SITE = "www.site.example"
 SETTINGS = f"/buckets/{SITE}/settings"

@@ -10,8 +10,6 @@ from bleepstore.client.rights import statements
 from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
 from tests.support.accounts import FIRST, Account
 
-pytestmark = pytest.mark.full
-
 RIGHTS = {
     "anna": (
         "read-write:{bucket}/home/anna/",

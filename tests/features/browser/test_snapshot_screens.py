@@ -13,7 +13,7 @@ from tests.support.held_copies import held_copies, server_that_holds_copies
 from tests.support.query_calls import connect
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 LIST = "/buckets/photos/snapshots"
 SUBMIT = "$('main [name=name]').value = '{}'; $('main form button.main').click()"

@@ -4,10 +4,6 @@ import re
 import subprocess
 import sys
 
-import pytest
-
-pytestmark = pytest.mark.quick
-
 SERVER = """
 import asyncio, sys
 from bleepstore.app import create_app

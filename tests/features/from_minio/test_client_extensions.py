@@ -26,8 +26,6 @@ from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 from tests.support.wire.s3_client import Answer, S3Client
 
-pytestmark = pytest.mark.quick
-
 VERSION = "11111111-1111-4111-8111-111111111111"
 TIME = "2020-01-02T03:04:05.678Z"
 ETAG = hashlib.md5(b"old").hexdigest()

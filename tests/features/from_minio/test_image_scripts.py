@@ -30,7 +30,6 @@ def requested(container: Container) -> list[str]:
     return [word for word in (container.root / "tmp/curl").read_text().splitlines() if "://" in word]
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("command", "arguments"),
     [

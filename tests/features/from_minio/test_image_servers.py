@@ -51,7 +51,6 @@ def test_testcontainers_module_gets_a_server(tmp_path, module):
         assert stop(process) == 0
 
 
-@pytest.mark.full
 def test_testcontainers_module_for_rust_sees_its_log_line(tmp_path):
     """Older versions of the module read standard output, newer ones standard error."""
     container = Container(tmp_path, {**KEYS, **CONSOLE})
@@ -110,7 +109,6 @@ def bucket_names(container: Container) -> list[str]:
     return [bucket["Name"] for bucket in container.client(KEY, KEY).list_buckets()["Buckets"]]
 
 
-@pytest.mark.full
 def test_file_for_bitnami_gets_its_volume_and_buckets(tmp_path):
     buckets = {"MINIO_DEFAULT_BUCKETS": "closed,images:download;inbox:upload open:public"}
     container = Container(tmp_path, {**KEYS, **buckets}, target="minio")

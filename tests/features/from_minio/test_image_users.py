@@ -35,7 +35,6 @@ def test_default_image_refuses_mount_of_root_with_remedy(tmp_path, path, bind):
     assert ("use the image bleepstore:minio" in done.stderr) == has_real_users()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("path", "bind"), NEW_MOUNTS)
 def test_minio_image_writes_mount_of_root(tmp_path, path, bind):
     container = Container(tmp_path, KEYS, target="minio")

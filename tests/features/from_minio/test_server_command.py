@@ -132,7 +132,6 @@ def test_sighup_reports_no_changes(shared: ServerProcess) -> None:
     wait_for_log(shared, "no changed settings need a restart")
 
 
-@pytest.mark.quick
 def test_commands_find_port_and_keys_in_the_run_file(shared: ServerProcess) -> None:
     assert stat.S_IMODE((shared.directory / "run.json").stat().st_mode) == 0o600
     assert command(shared.directory, "health") == (0, f"{shared.url}: ready\n")

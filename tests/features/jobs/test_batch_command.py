@@ -228,7 +228,6 @@ def test_ctrl_c_cancels_only_an_unconfirmed_job(server, batch, monkeypatch, meth
     assert (f"bleepstore batch cancel {job['JobId']}" in output) == (status == "Complete")
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("words", "message"),
     [

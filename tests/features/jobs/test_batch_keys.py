@@ -104,7 +104,6 @@ def test_dry_run_lists_keys_that_need_several_requests(server, batch):
     assert (code, [task["key"] for task in json.loads(output)["objects"]]) == (0, keys)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("data", "words", "message"),
     [

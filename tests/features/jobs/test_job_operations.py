@@ -33,7 +33,6 @@ def test_tags_are_replaced_and_deleted_and_a_missing_object_is_in_the_report(ser
     assert server.tags(bucket, ODD) == {}
 
 
-@pytest.mark.quick
 def test_copy_sets_prefix_metadata_tags_class_acl_and_encryption(server, s3):
     source, target = server.bucket(ODD, versions=True), server.bucket()
     older = s3.head_object(Bucket=source, Key=ODD)["VersionId"]

@@ -105,7 +105,6 @@ def test_same_token_returns_the_same_job_and_refuses_other_parameters(server):
         server.jobs.create(TAGGING, objects, ClientRequestToken="once", Priority=2)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("operation", "more", "message"),
     [

@@ -18,7 +18,7 @@ from tests.support.aws_cli import AwsCli, example_text
 from tests.support.server import ServerProcess
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 ARN = "arn:aws:sns:us-west-2:123456789012:s3-notification-topic"
 BUCKET = "photos"
@@ -89,7 +89,6 @@ def example(command: str) -> Any:
     return json.JSONDecoder().raw_decode(text[begin.start() :].lstrip())[0]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("suffix", ["-configuration", ""], ids=["current", "deprecated"])
 def test_example_of_aws_cli_configures_notifications(
     aws: AwsCli, webhook: tuple[str, Messages], suffix: str
@@ -108,7 +107,6 @@ def test_example_of_aws_cli_configures_notifications(
     assert aws("get-bucket-notification-configuration") == {}
 
 
-@pytest.mark.full
 def test_aws_cli_shows_why_a_target_is_refused(aws: AwsCli) -> None:
     rule = {"QueueArn": "arn:aws:sqs:us-east-1:123456789012:none", "Events": ["s3:ObjectCreated:*"]}
     text = json.dumps({"QueueConfigurations": [rule]})

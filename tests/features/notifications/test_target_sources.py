@@ -28,7 +28,6 @@ def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server,
         wait_for(lambda bucket=bucket: webhook.keys(bucket) == ["key"])
 
 
-@pytest.mark.quick
 def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webhook):
     follow(server.start().s3, "first")
     follow(server.client(SECOND), "second")

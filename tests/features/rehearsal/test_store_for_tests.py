@@ -50,7 +50,6 @@ def dump(data):
         return list(database.iterdump())
 
 
-@pytest.mark.quick
 def test_store_with_locked_object_is_refused_and_unchanged(tmp_path):
     with running(tmp_path) as server:
         server.s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)

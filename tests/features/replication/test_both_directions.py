@@ -87,7 +87,6 @@ def test_writers_on_both_sides_and_a_partition_leave_the_same_versions_in_the_sa
     assert len(listed(sites.a, "load")) == len(first.acknowledged) + len(second.acknowledged)
 
 
-@pytest.mark.sample(2)
 def test_each_write_crosses_once_and_follows_the_versions_that_its_server_had(sites):
     """The order also holds on the side whose clock is behind."""
     sites.connect("loop")

@@ -48,7 +48,6 @@ def described(s3, bucket, key):
     return {name: reply[name] for name in reply.keys() - {"ResponseMetadata", "ReplicationStatus"}}
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("size", [0, 5, 100 * KIB, 2 * MIB])
 def test_replica_has_bytes_id_date_headers_and_checksum_of_its_source(server, s3, source, copy, size):
     """Wire trap 176."""

@@ -3,14 +3,10 @@
 import sqlite3
 from contextlib import closing
 
-import pytest
-
 from tests.features.replication.replication_load import QUICK, listed
 from tests.support.commands import run
 from tests.support.replication import put_rules, rule, versioned_bucket
 from tests.support.waiting import wait_for
-
-pytestmark = pytest.mark.ci
 
 
 def test_walk_skips_damaged_key_and_copies_the_others(start):

@@ -258,7 +258,6 @@ def test_keys_that_always_get_a_temporary_error_hold_back_no_others(start, bucke
     assert queued(source, bucket) == ["PENDING"] * 20
 
 
-@pytest.mark.full
 def test_unexpected_error_of_one_version_stops_no_others(start, bucket, proxy):
     broken = """
 from bleepstore_features.replication import version_upload
@@ -293,7 +292,6 @@ def test_target_that_is_down_leaves_versions_pending_and_delays_nothing_else(sta
     assert listed(copy, bucket) == listed(source, bucket)
 
 
-@pytest.mark.full
 def test_target_works_again_if_its_waiting_versions_were_deleted(start, bucket, proxy):
     source = source_of(start, bucket, target(proxy.endpoint, bucket))
     proxy.arm(reset, times=10**9)

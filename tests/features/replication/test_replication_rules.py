@@ -165,7 +165,6 @@ INVALID = {
 }
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(("error", "rules"), [(error, one) for error in INVALID for one in INVALID[error]])
 def test_invalid_rules_are_refused_and_the_old_ones_stay(s3, source, copy, error, rules):
     """Wire trap 174."""

@@ -186,7 +186,6 @@ def test_temporary_errors_inside_a_200_do_not_fail_the_version(copy, bucket, sou
         assert [request.method for request in writes(far)] == ["POST", "PUT", *["POST"] * 5]
 
 
-@pytest.mark.full
 def test_archive_class_is_refused_only_for_a_bucket_of_this_server(copy, bucket, source_for):
     s3, archive = source_for(target(copy.url, bucket)).s3, {"StorageClass": "GLACIER"}
     with refused_call(501, "NotImplemented", "storage.cold_classes"):

@@ -70,7 +70,6 @@ def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
     assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
 
 
-@pytest.mark.quick
 def test_items_of_json_array_are_rows(server):
     assert sql(server, "cities.json").stdout == 'city   tags\nPorto  ["a"]\nFaro\n'
 

@@ -36,7 +36,6 @@ def bucket(server):
     assert (server.keys(bucket), snapshot_names(server, bucket)) == (["live"], ["monday"])
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("value", ["@", "../monday", "0" * 19, "monday,monday", "tuesday", ""])
 def test_unknown_snapshot_is_an_error(server, bucket, value):
     empty, wire, name = server.bucket(), Wire(server), new_name()

@@ -19,7 +19,6 @@ def listed(s3, bucket):
     return [entry["Name"] for entry in tigris.list_snapshots(s3, bucket)["Buckets"]]
 
 
-@pytest.mark.quick
 def test_client_takes_reads_forks_and_deletes_a_snapshot(server):
     s3, bucket, trial = server.s3, new_name(), new_name()
     tigris.create_snapshot_bucket(s3, bucket)

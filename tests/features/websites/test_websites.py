@@ -15,8 +15,6 @@ from tests.support.commands import run_command
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.quick
-
 HOST = "www.site.example"
 INDEX = {"IndexDocument": {"Suffix": "index.html"}}
 PAGES = ("index.html", "404.html", "docs/index.html", "/other.example/index.html", "_bleepstore/health")

@@ -54,7 +54,6 @@ def read_until(process: subprocess.Popen[str], condition: Callable[[str], Any]) 
     return text
 
 
-@pytest.mark.quick
 @pytest.mark.timeout(TIMEOUT)
 def test_cluster_dev_starts_and_stops_nodes_of_one_store(tmp_path: Path) -> None:
     command = (sys.executable, "-m", "bleepstore", "cluster", "dev", str(tmp_path / "try"), "--port", "21000")

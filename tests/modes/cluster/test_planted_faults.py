@@ -19,7 +19,7 @@ from tests.support.cluster.cluster_nodes import install_plugins, running
 from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def put_new_key(client: Client, traffic: Traffic) -> None:
@@ -27,7 +27,6 @@ def put_new_key(client: Client, traffic: Traffic) -> None:
     client.put(key)
 
 
-@pytest.mark.full
 def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(tmp_path: Path) -> None:
     code = environment_of("d012972", tmp_path / "code")
     code["PYTHONPATH"] += ":" + install_plugins(tmp_path / "plugins")["PYTHONPATH"]
@@ -59,7 +58,6 @@ def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(t
     assert {key for key, verdict in verdicts.items() if verdict == "failed"} == lost
 
 
-@pytest.mark.full
 def test_clients_find_files_that_a_careless_drain_has_dropped(tmp_path: Path) -> None:
     storage = {"replicas": 1, "sync": 1}
     with running(tmp_path, None, planted="careless repair", storage=storage) as nodes:

@@ -17,7 +17,9 @@ from tests.support.emulators.upstreams import UPSTREAMS
 
 pytestmark = pytest.mark.system
 
-each_storage = pytest.mark.parametrize("storage", ["local", "aws(bleepstore)"])
+each_storage = pytest.mark.parametrize(
+    "storage", ["local", pytest.param("aws(bleepstore)", marks=pytest.mark.full)]
+)
 
 
 @contextmanager

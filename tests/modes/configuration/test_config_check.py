@@ -106,7 +106,6 @@ def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
         server.kill()
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize(
     ("sections", "message"),
     [

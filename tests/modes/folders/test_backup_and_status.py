@@ -51,7 +51,6 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     assert f"folder {share}, writable" in shown
 
 
-@pytest.mark.ci
 def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnServer, tmp_path: Path) -> None:
     server, backup = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "backup"
     run("backup", server.data, backup)

@@ -20,7 +20,6 @@ def etag(content):
     return f'"{hashlib.md5(content, usedforsecurity=False).hexdigest()}"'
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("method", ["GET", "HEAD"])
 def test_read_sees_new_changed_and_removed_file(server, folder, method):
     wire, target = Wire(server), f"/{folder.name}/a/b.txt"

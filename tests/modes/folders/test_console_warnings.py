@@ -7,7 +7,6 @@ from tests.modes.folders.folder_server import share_of, write
 from tests.support.waiting import wait_for
 
 
-@pytest.mark.ci
 def test_folder_that_is_one_bucket_is_neither_emptied_nor_offered_for_deletion(own_server, tmp_path):
     photo = write(tmp_path / "share/Holiday/a.jpg")
     files = {"path": str(tmp_path / "share"), "as_bucket": "pics"}

@@ -78,7 +78,6 @@ MISTAKES = {
 }
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("line", MISTAKES)
 def test_mistake_is_refused_with_remedy(here: Path, capsys: pytest.CaptureFixture[str], line: str) -> None:
     (here / "link").symlink_to("share/photos")

@@ -20,7 +20,7 @@ from tests.support.emulators import aws, azure_scopes, gcp, gcp_service, gcp_stu
 from tests.support.emulators.azurite import connection_string
 from tests.support.emulators.upstreams import BUCKET, PREFIX, Upstream, server_of
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 MIB = 1 << 20
 SMALL, LARGE = b"a small body", os.urandom(5 * MIB + 1)
@@ -209,7 +209,6 @@ def gateway(
         yield s3, cloud
 
 
-@pytest.mark.full
 def test_each_gateway_passes_encryption_and_refusals(gateway: tuple[Any, Cloud]) -> None:
     """One test for each cloud, so that its emulator starts only once if tests run in several processes."""
     s3, cloud = gateway
@@ -243,7 +242,6 @@ def test_each_gateway_passes_encryption_and_refusals(gateway: tuple[Any, Cloud])
     assert error_of(s3.put_object, Key="new", **kms(f"{cloud.key}/cryptoKeyVersions/1"))[0] == 400
 
 
-@pytest.mark.full
 def test_minio_without_kms_refuses_aes256_with_501(tmp_path: Path) -> None:
     with (
         s3_service("minio", aws.minio(tmp_path / "upstream"), key="") as cloud,

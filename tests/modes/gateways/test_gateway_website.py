@@ -6,13 +6,10 @@ import json
 from pathlib import Path
 
 import httpx
-import pytest
 
 from tests.support.emulators import aws
 from tests.support.emulators.upstreams import UPSTREAMS, server_of
 from tests.support.waiting import PATIENCE
-
-pytestmark = pytest.mark.quick
 
 HOST = "www.site.example"
 WEBSITE = {"IndexDocument": {"Suffix": "index.html"}, "ErrorDocument": {"Key": "404.html"}}

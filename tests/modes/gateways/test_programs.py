@@ -8,7 +8,6 @@ import pytest
 from tests.support.repository import ROOT
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", ["matrix", "memory"])
 def test_program_starts_without_the_paths_of_pytest(name: str) -> None:
     command = [sys.executable, "-m", f"{__package__}.{name}", "--help"]

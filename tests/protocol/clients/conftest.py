@@ -57,7 +57,7 @@ def webhook() -> Iterator[str]:
         server.shutdown()
 
 
-@pytest.fixture(scope="session", params=["http", "tls"])
+@pytest.fixture(scope="session", params=["http", pytest.param("tls", marks=pytest.mark.full)])
 def endpoint(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, webhook: str
 ) -> Iterator[Endpoint]:

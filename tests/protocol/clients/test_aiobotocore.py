@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import TREES, all_but
-
-pytestmark = pytest.mark.full
 
 
 def test_aiobotocore(run_script: Callable[..., None]) -> None:

@@ -16,8 +16,6 @@ from tests.protocol.clients.program import LARGE, SMALL, Tool, fetch, read_bucke
 from tests.protocol.clients.session_policies import polaris
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.full
-
 Covered = Callable[[Iterable[str]], None]
 CLIENT_SETS = {"v1": "boto", "v2": "programs"}
 

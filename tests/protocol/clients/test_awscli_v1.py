@@ -2,13 +2,9 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.operations import KEYS, all_but
 from tests.support.warm_program import warm_program
-
-pytestmark = pytest.mark.full
 
 
 def test_aws_cli_v1(run_script: Callable[..., None]) -> None:

@@ -23,8 +23,6 @@ from tests.protocol.clients.program import (
 )
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.full
-
 Covered = Callable[[Iterable[str]], None]
 INSTALLED = TOOLS / "programs" / "bin" / "aws"
 

@@ -21,7 +21,6 @@ def test_boto3(run_script: Callable[..., None]) -> None:
     run_script("boto", "boto3_client", operations, "boto3")
 
 
-@pytest.mark.full
 @pytest.mark.usefixtures("role_profile")
 def test_boto3_with_temporary_credentials(run_script: Callable[..., None]) -> None:
     operations = [
@@ -31,7 +30,6 @@ def test_boto3_with_temporary_credentials(run_script: Callable[..., None]) -> No
     run_script("boto", "boto3_sessions", operations, "boto3")
 
 
-@pytest.mark.full
 def test_boto3_with_the_crt(run_script: Callable[..., None]) -> None:
     operations = [
         *BUCKET,

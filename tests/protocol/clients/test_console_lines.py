@@ -9,8 +9,6 @@ from bleepstore_console.users.connection_lines import connection_lines
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 
-pytestmark = pytest.mark.full
-
 DUCKDB = """
 import pathlib, sys, duckdb, duckdb_extension_httpfs
 lines, address, authority = sys.argv[1:]

@@ -2,10 +2,6 @@
 
 from collections.abc import Callable
 
-import pytest
-
-pytestmark = pytest.mark.full
-
 
 def test_deltalake(run_script: Callable[..., None]) -> None:
     operations = [

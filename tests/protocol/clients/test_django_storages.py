@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import KEYS, LISTING, OBJECTS, PRESIGNED, READING
-
-pytestmark = pytest.mark.full
 
 
 def test_django_storages(run_script: Callable[..., None]) -> None:

@@ -107,6 +107,7 @@ def push(registry: HTTPConnection, blob: bytes) -> str:
     return digest
 
 
+@pytest.mark.ci
 def test_registry_with_its_documented_policy_pushes_and_pulls_blobs(
     registry: HTTPConnection,
     endpoint: Endpoint,

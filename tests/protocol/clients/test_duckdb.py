@@ -4,10 +4,6 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
-
-pytestmark = pytest.mark.full
-
 
 def test_duckdb(
     run_script: Callable[..., None], environment: dict[str, str], session_keys: dict[str, str]

@@ -11,8 +11,6 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 
-pytestmark = pytest.mark.full
-
 READ_ONLY = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
 POLICIES = """
 policies:

@@ -4,13 +4,9 @@ import os
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.program import Tool
 from tests.support import code_blocks
-
-pytestmark = pytest.mark.full
 
 
 def test_javascript_recipe_passes_over_http(tmp_path: Path) -> None:

@@ -17,8 +17,6 @@ from tests.protocol.clients.program import Tool
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
-
 FOLDER = "lake/Anna's files/"
 RIGHTS = {
     "read-write": "lake",

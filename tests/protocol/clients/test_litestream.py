@@ -13,8 +13,6 @@ from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import PATIENCE, Tool
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def litestream(environment: dict[str, str], endpoint: Endpoint, bucket: str, tmp_path: Path) -> Tool:

@@ -24,6 +24,7 @@ def mc(environment: dict[str, str], endpoint: Endpoint, tmp_path: Path) -> Tool:
     return Tool([str(TOOLS / "programs/bin/mc")], made, tmp_path)
 
 
+@pytest.mark.ci
 def test_mc(
     mc: Tool, s3: Any, bucket: str, tmp_path: Path, covered: Callable[[str, Iterable[str]], None]
 ) -> None:
@@ -73,7 +74,6 @@ def test_mc(
     covered("mc", [*operations, "rm --recursive", "rb --force"])
 
 
-@pytest.mark.full
 def test_mc_locks_and_unlocks(
     mc: Tool, bucket: str, tmp_path: Path, covered: Callable[[str, Iterable[str]], None]
 ) -> None:
@@ -93,7 +93,6 @@ def test_mc_locks_and_unlocks(
     covered("mc", ["mb --with-lock", "retention", "legalhold", "rm --versions --bypass"])
 
 
-@pytest.mark.full
 def test_mc_works_with_a_chosen_key(
     mc: Tool,
     endpoint: Endpoint,
@@ -118,7 +117,6 @@ def test_mc_works_with_a_chosen_key(
     covered("mc", ["alias set with a chosen key"])
 
 
-@pytest.mark.full
 def test_mc_works_with_temporary_credentials(
     mc: Tool,
     endpoint: Endpoint,

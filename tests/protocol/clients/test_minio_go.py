@@ -3,12 +3,8 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.program import SDK_OPERATIONS, SESSION_OPERATIONS, Tool, run_program
-
-pytestmark = pytest.mark.full
 
 OPERATIONS = [
     *SDK_OPERATIONS,

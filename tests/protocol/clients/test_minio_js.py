@@ -3,12 +3,8 @@
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.program import SDK_OPERATIONS, Tool, run_program
-
-pytestmark = pytest.mark.full
 
 SCRIPT = Path(__file__).with_name("js") / "minio.mjs"
 OPERATIONS = [

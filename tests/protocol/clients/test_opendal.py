@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import BUCKET, DOUBLE_SLASH, TREES, all_but
-
-pytestmark = pytest.mark.full
 
 
 def test_opendal(run_script: Callable[..., None]) -> None:

@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import CONDITIONS, DOUBLE_SLASH, METADATA, PRESIGNED, TREES, all_but
-
-pytestmark = pytest.mark.full
 
 
 def test_pyarrow(run_script: Callable[..., None]) -> None:

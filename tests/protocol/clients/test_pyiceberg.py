@@ -5,11 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.protocol.clients.session_policies import gravitino, lakekeeper, polaris
-
-pytestmark = pytest.mark.full
 
 
 def test_pyiceberg_reaches_only_the_table_of_its_session(

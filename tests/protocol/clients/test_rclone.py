@@ -20,8 +20,6 @@ from tests.protocol.clients.program import (
 )
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.full
-
 Covered = Callable[[Iterable[str]], None]
 ABOVE_CUTOFF = LARGE * 12
 """It uploads in parts from 200 MiB on."""

@@ -9,8 +9,6 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool, make_tree, read_tree
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def restic(environment: dict[str, str], endpoint: Endpoint, bucket: str, tmp_path: Path) -> Tool:

@@ -12,8 +12,6 @@ from botocore.exceptions import ClientError
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def s3_credentials(environment: dict[str, str], tmp_path: Path) -> Tool:

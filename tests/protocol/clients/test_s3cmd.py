@@ -2,13 +2,9 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.operations import CONDITIONS, PRESIGNED, all_but
 from tests.support.warm_program import warm_program
-
-pytestmark = pytest.mark.full
 
 
 def test_s3cmd(run_script: Callable[..., None]) -> None:

@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import EVERYTHING
-
-pytestmark = pytest.mark.full
 
 
 def test_s3fs(run_script: Callable[..., None]) -> None:

@@ -18,8 +18,6 @@ from tests.protocol.clients.program import (
     read_tree,
 )
 
-pytestmark = pytest.mark.full
-
 Covered = Callable[[Iterable[str]], None]
 
 

@@ -12,8 +12,6 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import SDK_OPERATIONS, SESSION_OPERATIONS, Tool, run_program
 
-pytestmark = pytest.mark.full
-
 TRANSFERS = [
     "put large",
     "put large stream",

@@ -8,8 +8,6 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS
 from tests.protocol.clients.program import SDK_OPERATIONS, Tool, run_program
 
-pytestmark = pytest.mark.full
-
 SCRIPT = Path(__file__).with_name("js") / "sdk.mjs"
 OTHER_CHECKSUMS = ["MD5", "SHA512", "XXHASH64", "XXHASH3", "XXHASH128"]
 CHECKSUMS = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"]

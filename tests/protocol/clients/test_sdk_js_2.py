@@ -11,8 +11,6 @@ from tests.protocol.clients.program import Tool, run_program
 from tests.support.accounts import FIRST
 from tests.support.encryption import encrypting_server
 
-pytestmark = pytest.mark.full
-
 SCRIPT = Path(__file__).with_name("js") / "sdk2.mjs"
 OPERATIONS = [
     *("create bucket", "presigned put with an ACL", "presigned put with metadata, tags and encryption"),

@@ -3,15 +3,11 @@
 import json
 from pathlib import Path
 
-import pytest
-
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
 from tests.support.traced_requests import signature_cause
-
-pytestmark = pytest.mark.full
 
 SCRIPT = Path(__file__).with_name("js") / "mistakes.mjs"
 CAUSES = {

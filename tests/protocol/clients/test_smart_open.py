@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import DOUBLE_SLASH, KEYS, OBJECTS
-
-pytestmark = pytest.mark.full
 
 
 def test_smart_open(run_script: Callable[..., None]) -> None:

@@ -2,11 +2,7 @@
 
 from collections.abc import Callable
 
-import pytest
-
 from tests.protocol.clients.operations import CONDITIONS, DELETING, DOUBLE_SLASH, KEYS, OBJECTS
-
-pytestmark = pytest.mark.full
 
 
 def test_tensorstore(run_script: Callable[..., None]) -> None:

@@ -13,8 +13,6 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool, run_program
 
-pytestmark = pytest.mark.full
-
 PROVIDER = [
     *("aws_s3_bucket create", "aws_s3_bucket read", "aws_s3_bucket update of tags"),
     "errors of S3 Control",

@@ -10,8 +10,6 @@ from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 from tests.support import code_blocks
 
-pytestmark = pytest.mark.full
-
 INSTALLED = TOOLS / "terraform"
 REGISTRY = "registry.opentofu.org"
 NOTIFICATION = """

@@ -11,10 +11,6 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-import pytest
-
-pytestmark = pytest.mark.full
-
 ROOT = "Veeam/Backup/repository/"
 BLOCKS = [f"{ROOT}Clients/{{1}}/{{2}}/CloudStg/Data/{{3}}/{{4}}/{n}_.blk" for n in range(3)]
 

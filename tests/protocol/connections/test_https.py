@@ -54,7 +54,6 @@ def s3(server: ServerProcess, authority: Authority) -> Any:
     return client
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"])
 @pytest.mark.parametrize("size", [0, 1, 100_000, 3 * MIB + 1])
 def test_a_body_with_its_checksum_behind_it_is_stored(s3: Any, algorithm: str, size: int) -> None:

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.full
 EDITS = 6
 
 
-@pytest.mark.quick
+@pytest.mark.ci
 @pytest.mark.parametrize("name", names())
 def test_every_input_of_the_corpus_is_checked(name: str) -> None:
     found = target(name)

@@ -12,8 +12,6 @@ from tests.protocol.model.verdict_kinds import Ignored, Refused, TestedIn
 from tests.protocol.model.verdicts import OPERATIONS, REFUSED_OPERATIONS, VERDICTS
 from tests.support.repository import ROOT
 
-pytestmark = pytest.mark.quick
-
 PLACES = {"header": "header", "headers": "header", "querystring": "parameter"}
 REMEDY = """
 Until an operation has a row in s3/table.py or s3/unimplemented.py, the server may take it for another one.

@@ -56,7 +56,6 @@ def written(server):
 # --- signatures and addresses -----------------------------------------------------------------------------
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("key", KEYS)
 def test_keys_go_through_as_they_were_signed(s3, bucket, key):
     s3.put_object(Bucket=bucket, Key=key, Body=b"content", Metadata={"a_b.c": "x"})

@@ -12,7 +12,9 @@ from tests.support.server import ServerProcess
 from tests.support.wire.signed_wire import Wire
 
 
-@pytest.fixture(scope="session", params=["fast", "asgi"])
+@pytest.fixture(
+    scope="session", params=["fast", pytest.param("asgi", marks=[pytest.mark.full, pytest.mark.repeated])]
+)
 def server(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ServerProcess]:

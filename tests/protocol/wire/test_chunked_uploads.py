@@ -11,7 +11,8 @@ import pytest
 
 from tests.support.wire.raw_http import request_bytes
 
-pytestmark = pytest.mark.both_ways
+# Each HTTP server has its own code for this, so CI tests both.
+pytestmark = pytest.mark.parametrize("server", ["fast", "asgi"], indirect=True)
 
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 SIGNED_TRAILER = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"

@@ -6,7 +6,8 @@ from tests.support.wire import sigv4_by_hand
 from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Unsigned
 
-pytestmark = pytest.mark.both_ways
+# Each HTTP server has its own code for this, so CI tests both.
+pytestmark = pytest.mark.parametrize("server", ["fast", "asgi"], indirect=True)
 
 DENIED = (403, "AccessDenied")
 

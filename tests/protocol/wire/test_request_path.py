@@ -163,7 +163,6 @@ def test_keys_that_look_like_paths_are_keys(wire, bucket, trick):
     assert wire.read(f"{bucket}/{trick}") is None
 
 
-@pytest.mark.ci
 def test_keys_that_look_like_paths_touch_no_file_outside(wire, bucket):
     data = wire.server.directory
     before = sorted(path.name for path in data.iterdir())

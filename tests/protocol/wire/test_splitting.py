@@ -13,7 +13,8 @@ from hypothesis import strategies as st
 from tests.support.runs.chance import WITH_FIXTURES, rounds
 from tests.support.wire.raw_http import request_bytes
 
-pytestmark = pytest.mark.both_ways
+# Each HTTP server has its own code for this, so CI tests both.
+pytestmark = pytest.mark.parametrize("server", ["fast", "asgi"], indirect=True)
 
 OVERRIDES = [
     "content-type",

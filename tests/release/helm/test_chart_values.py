@@ -91,7 +91,7 @@ def test_chart_has_the_version_of_the_server():
     assert chart["version"].replace("-", "") == bleepstore.__version__  # SemVer writes 0.4.0-rc1
 
 
-@pytest.mark.sample(6)
+@pytest.mark.full
 @pytest.mark.parametrize(("values", "message"), INVALID, ids=[message for _, message in INVALID])
 def test_invalid_value_is_refused_with_its_name(values, message):
     with pytest.raises(HelmFailed, match=re.escape(message)) as failure:

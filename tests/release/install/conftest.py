@@ -41,7 +41,9 @@ def installers(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return make_environment(tmp_path_factory.mktemp("installers"), "pip", "pipx", "uv")
 
 
-@pytest.fixture(params=["pip", "pipx", "uv"])
+@pytest.fixture(
+    params=[pytest.param("pip", marks=pytest.mark.full), pytest.param("pipx", marks=pytest.mark.full), "uv"]
+)
 def installer(request: pytest.FixtureRequest, installers: Path, tmp_path: Path) -> Installer:
     """Each of the three, with nothing installed yet."""
     folder = tmp_path / "environment"

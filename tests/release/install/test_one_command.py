@@ -59,7 +59,6 @@ def test_commands_of_the_readme_install_from_a_clone(checkout, tmp_path):
     assert run(str(programs / "aws"), "--version").startswith("aws-cli/")
 
 
-@pytest.mark.sample(3)
 @pytest.mark.ci
 def test_install_from_wheels(installer, our_wheels, tmp_path):
     wheels = f"--find-links={our_wheels['bleepstore'].parent}"

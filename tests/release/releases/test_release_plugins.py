@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from tests.support.commands import command
-from tests.support.releases.archives import archive_of, unpack
+from tests.support.releases.archives import LAST_RELEASE, RELEASES, archive_of, unpack
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 from tests.support.waiting import PATIENCE, wait_for
@@ -53,7 +53,15 @@ def installed(release: str, tmp_path: Path) -> Callable[[str], tuple[Path, dict[
     return make
 
 
-@pytest.mark.system  # the kits take half a minute for each release
+# The kits take half a minute for each release, so CI runs them with the first release and the last one.
+OUTER_RELEASES = ["f5aed7d", LAST_RELEASE]
+OTHER_RELEASES = [
+    pytest.param(name, marks=pytest.mark.full) for name in RELEASES if name not in OUTER_RELEASES
+]
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("release", [*OUTER_RELEASES, *OTHER_RELEASES])
 @pytest.mark.parametrize("name", ["shelf", "cloud"])
 def test_generated_plugin_of_a_release_passes_its_tests(installed, release, name):
     source, environ = installed(name)

@@ -6,6 +6,9 @@ mended next, and is no failure. Everything else that failed is one, whatever the
 `failure_kinds.py`.
 
 A skip that `allowed_skips.py` does not list is a failure too. ``UNLISTED_SKIPS=print`` only prints it.
+
+pytest-rerunfailures cannot replace this: it repeats a test under the same load, and with xdist it delays each
+test by 40 ms (version 16.7).
 """
 
 from __future__ import annotations

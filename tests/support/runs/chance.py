@@ -2,7 +2,7 @@
 
 | variable | default | `make test-full` |
 |---|---|---|
-| ``TEST_SEED`` | each run tests the same examples | a new number, which the run prints |
+| ``TEST_SEED`` | each run tests the same examples | ``SEED``, or a fixed number |
 | ``TEST_ROUNDS`` | few rounds | ``all`` |
 """
 

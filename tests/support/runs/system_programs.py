@@ -14,8 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.runs import process_events
-
 ENVIRONMENT, BASE = (Path(prefix).resolve() / "bin" for prefix in (sys.prefix, sys.base_prefix))
 """All programs of the environment are allowed. Of its base only Python is, because it can be ``/usr/bin``."""
 EVERYWHERE = {"false", "git", "sh", "sleep"}
@@ -66,7 +64,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
     A shell ignores these for what it starts in the background, and every program would inherit that.
     """
-    process_events.add_hook(_audit)
+    audit = sys.audit
+
+    def audit_with_check(event: str, *arguments: object) -> None:
+        _audit(event, arguments)
+        audit(event, *arguments)
+
+    # sys.addaudithook would also report each call of `id` and `open`, and so slow down all tests.
+    sys.audit = audit_with_check
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)  # ignored here; whoever is started has the default

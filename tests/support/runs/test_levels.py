@@ -5,119 +5,76 @@ import re
 import pytest
 
 from tests.support.repository import ROOT
+from tests.support.runs import levels
 
 pytest_plugins = ["pytester"]
 
 UNIT = """
-import subprocess, sys
 import pytest
 
-@pytest.fixture(scope="module")
-def shared():
-    subprocess.run([sys.executable, "-c", ""], check=True)
-
-@pytest.fixture
-def own():
-    subprocess.run([sys.executable, "-c", ""], check=True)
-
-def test_shared(shared): pass
-
-def test_own(own): pass
-
-@pytest.mark.quick
-def test_own_and_marked(own): pass
+def test_unit(): pass
 
 @pytest.mark.system
 def test_system(): pass
 
-@pytest.mark.parametrize("serve", ["fast", "asgi"])
-def test_twice(serve): pass
+@pytest.mark.full
+class TestMarked:
+    def test_class(self): pass
 
-@pytest.mark.both_ways
-@pytest.mark.parametrize("serve", ["asgi"])
-def test_both_ways(serve): pass
+    @pytest.mark.ci
+    @pytest.mark.parametrize("case", ["function", pytest.param("parameter", marks=pytest.mark.quick)])
+    def test_nearest(self, case): pass
 """
-SUITE = """
-import pytest
-
-pytestmark = pytest.mark.full
-
-def test_module(): pass
-
-@pytest.mark.ci
-@pytest.mark.parametrize("case", ["function", pytest.param("parameter", marks=pytest.mark.quick)])
-def test_nearest(case): pass
-
-@pytest.mark.ci("test_named")
-class TestKit:
-    def test_named(self): pass
-
-    def test_other(self): pass
-
-@pytest.mark.ci
-@pytest.mark.sample(2)
-@pytest.mark.parametrize("case", "abcd")
-def test_case(case): pass
-"""
+FILES = {
+    "core/tests/http/test_unit": UNIT,
+    "core/tests/http2/test_unlisted": "def test_unlisted(): pass",
+    "tests/performance/test_speed": "def test_speed(): pass",
+}
 
 
 @pytest.fixture
-def run(pytester, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(ROOT))
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    pytester.makeini("[pytest]\nmarkers = system\naddopts = -q --import-mode=importlib")
-    files = {"core/tests/http/test_unit": UNIT, "tests/faults/test_marked": SUITE}
-    pytester.makepyfile(**files, **{"tests/faults/test_unmarked": "def test_suite(): pass"})
-    return lambda *options: pytester.runpytest_subprocess("-p", "tests.support.runs.levels", *options)
+def collect(pytester):
+    pytester.makeini("[pytest]\nmarkers =\n system\n quick\n ci\n full")
+    pytester.makepyfile(**FILES)
+    options = ("-q", "--collect-only", "--import-mode=importlib", "--disable-plugin-autoload")
+    return lambda level: pytester.runpytest_inprocess(*options, f"--levels={level}", plugins=[levels])
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     ("level", "names"),
     [
-        ("quick", "shared own own_and_marked twice[fast] both_ways[asgi] nearest[parameter]"),
-        ("ci", "system nearest[function] named case[b] case[d] suite"),
-        ("full", "twice[asgi] module other case[a] case[c]"),
+        ("quick", ["unit", "nearest[parameter]"]),
+        ("ci", ["system", "nearest[function]", "unlisted"]),
+        ("full", ["class", "speed"]),
     ],
 )
-def test_each_test_has_one_level(run, level, names):
-    lines = run("--collect-only", f"--levels={level}").outlines
-    assert [line.partition("::test_")[2] for line in lines if "::" in line] == names.split()
+def test_folder_gives_the_level_and_nearest_marker_overrides_it(collect, level, names):
+    assert re.findall("::test_(.*)", collect(level).stdout.str()) == names
 
 
-@pytest.mark.ci
-def test_marker_that_is_not_in_the_text_of_its_module_is_refused(run, pytester):
-    hidden = "import pytest\n@getattr(pytest.mark, 'ci')\ndef test_hidden(): pass"
-    pytester.makepyfile(**{"core/tests/test_hidden": hidden})
-    run("--levels=quick").stderr.fnmatch_lines(["*::test_hidden is `ci`: its module has to say `mark.ci`"])
+def test_quick_level_imports_only_listed_paths(collect, pytester):
+    pytester.makepyfile(**{"tests/modes/cluster/test_broken": "raise RuntimeError"})
+    assert collect("quick").ret == pytest.ExitCode.OK
+    assert collect("ci").ret == pytest.ExitCode.INTERRUPTED
 
 
-@pytest.mark.full
-def test_unmarked_unit_test_with_its_own_process_fails(run):
-    done = run("--levels=quick")
-    done.assert_outcomes(passed=5, failed=1)
-    done.stdout.fnmatch_lines(["*::test_own starts a process of its own (python*): mark it `ci`*"])
+def test_quick_marker_outside_of_listed_paths_is_refused(collect, pytester):
+    pytester.makepyfile(**{"tests/test_lost": "import pytest\n@pytest.mark.quick\ndef test_lost(): pass"})
+    collect("ci").stderr.fnmatch_lines(["*::test_lost is marked `quick`, so it must be in a path of QUICK*"])
 
 
-@pytest.mark.full
-def test_unknown_level_is_refused(run):
-    run("--levels=slow").stderr.fnmatch_lines(["*slow is not one of quick, ci, full"])
+def test_unknown_level_is_refused(collect):
+    collect("slow").stderr.fnmatch_lines(["*slow is not one of quick, ci, full"])
 
 
-def texts_of(folder):
-    return "".join(path.read_text(encoding="utf-8") for path in folder.glob("test_*.py"))
+def test_listed_paths_exist():
+    assert [path for path in (*levels.QUICK, *levels.FULL) if not (ROOT / path).exists()] == []
 
 
-@pytest.mark.parametrize("group", ["access", "features", "modes"])
-def test_each_feature_and_mode_has_a_quick_test(group):
-    suites = [path for path in (ROOT / "tests" / group).iterdir() if texts_of(path)]
-    # The first three need other programs, and have unit tests. The last combines the other features.
-    exceptions = {"browser", "reports", "windows", "model"}
-    assert {suite.name for suite in suites if "mark.quick" not in texts_of(suite)} <= exceptions
-
-
-def test_no_test_of_earlier_releases_is_left_to_the_full_run():
-    marked = re.findall(
-        r"mark\.(?:full|sample)\b.*?def (\w+)", texts_of(ROOT / "tests/release/releases"), re.DOTALL
-    )
-    assert marked == ["test_store_that_is_recorded_now_reads_the_same"]  # it tests record.py, not a release
+def test_tests_of_earlier_releases_stay_in_ci():
+    modules = sorted((ROOT / "tests/release/releases").glob("test_*.py"))
+    text = "".join(module.read_text(encoding="utf-8") for module in modules)
+    assert re.findall(r"mark\.full\b.*?def (\w+)", text, re.DOTALL) == [
+        "test_generated_plugin_of_a_release_passes_its_tests",  # only its repeated runs of the kits
+        "test_store_that_is_recorded_now_reads_the_same",  # it tests record.py, not a release
+    ]

@@ -4,8 +4,6 @@ import re
 import subprocess
 import sys
 
-import pytest
-
 from tests.support.repository import ROOT
 from tests.support.runs import promises
 from tests.support.runs.allowed_skips import is_allowed
@@ -18,7 +16,6 @@ def test_each_promise_names_a_test():
     assert [promise for promise, tests in named.items() if not tests] == []
 
 
-@pytest.mark.ci
 def test_named_tests_exist_and_are_quick_or_ci():
     """A failure lists tests that are missing, `full`, marked as skipped, or defined only for root."""
     options = ("-p", promises.__name__, "-p", "no:cacheprovider", "--collect-only", "--levels=quick,ci")

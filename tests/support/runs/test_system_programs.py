@@ -7,8 +7,6 @@ import pytest
 from tests.support.repository import ROOT
 from tests.support.runs.system_programs import brought_by_python
 
-pytestmark = pytest.mark.ci
-
 pytest_plugins = ["pytester"]
 
 TESTS = """

@@ -44,7 +44,6 @@ def prepare(machine: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env={"PATH": str(machine)}, capture_output=True, text=True)
 
 
-@pytest.mark.ci
 def test_programs_of_the_machine_are_used(machine: Path) -> None:
     done = prepare(machine)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
@@ -55,7 +54,6 @@ def test_programs_of_the_machine_are_used(machine: Path) -> None:
         assert said.endswith("--an option\n")
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("driver", [None, 155], ids=["without a driver", "with another version's driver"])
 def test_browser_is_used_with_its_own_driver_only(machine: Path, driver: int | None) -> None:
     (machine / "chromedriver").unlink()

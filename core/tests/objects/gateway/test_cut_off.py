@@ -74,7 +74,6 @@ BEFORE = ["write", "seal", "before:Reserve", "after:Reserve", "publish"]
 AFTER = ["publish answered", "before:CommitObject", "after:CommitObject"]
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("upkeep", [True, False], ids=["upkeep", "request"])
 @pytest.mark.parametrize("old", [b"old", None], ids=["over an object", "over nothing"])
 @pytest.mark.parametrize("point", [*BEFORE, *AFTER])

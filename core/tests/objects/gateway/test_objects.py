@@ -10,7 +10,7 @@ from bleepstore.exchange import Access
 from bleepstore.metadata.commands import FollowEvents, PutBucketDocument
 from bleepstore.storage import AccessRefused, OutOfSpace, Unavailable, Unsupported
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 def md5(data: bytes) -> str:

@@ -20,8 +20,6 @@ from botocore.exceptions import ClientError
 from tests.support.certificates import Authority
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 FIELD = re.compile(r'"[^"]*"|\[[^\]]*\]|[^ ]+')
 """How programs split a line: https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html"""
 FIELDS = [

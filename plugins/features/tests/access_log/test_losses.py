@@ -55,7 +55,6 @@ def logged(s3: Any) -> list[str]:
     return [line for text in texts for line in text.splitlines()]
 
 
-@pytest.mark.ci
 def test_killed_server_keeps_lines_older_than_a_second(serve: Any) -> None:
     first, s3 = serve(interval="1h")
     begin(s3)
@@ -84,7 +83,6 @@ def test_stopped_server_loses_no_line(serve: Any) -> None:
     assert [line.split()[8] for line in lines] == ["early", "last"]
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("reason", ["quota", "missing"])
 def test_lines_that_the_target_refuses_are_dropped_and_counted(
     serve: Any, reason: str, tmp_path: Path

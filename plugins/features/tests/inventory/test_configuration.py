@@ -7,7 +7,7 @@ from bleepstore_features.inventory.checks import FIELDS
 from botocore.loaders import Loader
 from botocore.model import ServiceModel
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 def test_all_optional_fields_of_the_model_are_known() -> None:

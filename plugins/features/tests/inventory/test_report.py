@@ -41,7 +41,7 @@ from bleepstore_features.inventory.files import OPTIONAL, ReportSpec, columns_of
 from bleepstore_features.inventory.report import FOLDER, ReportFailed, last_report, write_report
 from pyarrow import parquet
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 ODD = ("a b", "a+b", "c%20d", "folder/ö/日本", 'quote"comma,', "line\nbreak\r", "~", "\x7f")
 
 

@@ -65,7 +65,6 @@ def manifests(services, reports):
     return manifests
 
 
-@pytest.mark.ci
 async def test_daily_report_is_written_once_after_each_midnight(services, store, configure, manifests):
     """Wire trap 148"""
     await configure(configuration())
@@ -79,7 +78,6 @@ async def test_daily_report_is_written_once_after_each_midnight(services, store,
     assert await manifests() == ["daily/2026-01-03T00-00Z", "daily/2026-01-06T00-00Z"]
 
 
-@pytest.mark.ci
 async def test_late_report_is_named_by_a_whole_hour(services, store, reports, configure, manifests):
     await configure(configuration())
     await InventorySchedule(services).round()
@@ -141,7 +139,6 @@ async def test_failed_report_is_tried_again_and_logged_once(
     assert len(await manifests()) == 2
 
 
-@pytest.mark.ci
 async def test_refused_report_is_a_problem_until_its_destination_exists(services, store, configure, reports):
     await configure(configuration())
     schedule, failing = InventorySchedule(services), FailingWork.of(services)
@@ -183,7 +180,6 @@ async def test_accounts_take_turns(services, store, configure, caplog):
     assert any("daily of other" in message for message in caplog.messages[:2])
 
 
-@pytest.mark.ci
 async def test_interrupted_report_is_written_again(services, store, configure, manifests, monkeypatch):
     await configure(configuration())
     await InventorySchedule(services).round()

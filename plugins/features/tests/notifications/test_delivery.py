@@ -24,7 +24,7 @@ from tests.support.waiting import async_wait_for
 
 __all__ = ["short_pauses"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def test_matching_events_arrive_and_the_cursor_passes_all(

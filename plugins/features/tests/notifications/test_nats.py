@@ -25,8 +25,6 @@ from nats.aio.msg import Msg
 from tests.support.emulators.brokers import PASSWORD, BrokerProcess, nats
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.ci
-
 SHORT = Duration(1_000)
 
 
@@ -154,7 +152,6 @@ async def deliver(settings: NatsSettings) -> None:
         await target.close()
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_server_that_hangs_ends_in_a_timeout_and_works_again(stream):
     target = NATS.build(stream.settings(timeout=SHORT))
@@ -232,7 +229,6 @@ async def test_user_without_inbox_fails_with_the_remedy(stream, short_look):
     assert await stream.receive() == []
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_subscribers_get_messages_of_users_who_may_only_publish(server, short_look):
     subscriber = Subscriber(server)
@@ -247,7 +243,6 @@ async def test_subscribers_get_messages_of_users_who_may_only_publish(server, sh
     assert len({message.id for message in subscriber.messages}) == 4
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_forbidden_subject_fails_for_a_user_who_may_only_publish(stream, short_look):
     with pytest.raises(ConnectionError, match='permissions violation for publish to "other"'):

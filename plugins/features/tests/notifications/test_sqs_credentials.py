@@ -34,7 +34,6 @@ def store_key(request, tmp_path, monkeypatch):
     return store_key
 
 
-@pytest.mark.ci
 async def test_missing_and_replaced_keys_are_read_again(store_key):
     valid, accepted = "FIRST", []
 

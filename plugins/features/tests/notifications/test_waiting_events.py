@@ -20,7 +20,7 @@ from tests.support.waiting import async_wait_for
 
 __all__ = ["short_pauses"]
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def test_messages_that_were_not_finished_are_delivered_after_a_restart(

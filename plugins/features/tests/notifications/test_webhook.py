@@ -199,7 +199,6 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
     assert PASSWORD not in failure
 
 
-@pytest.mark.ci
 async def test_replaced_ca_file_is_read_after_a_failure(consumer, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()

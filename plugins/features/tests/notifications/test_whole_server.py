@@ -15,8 +15,6 @@ from tests.support.commands import run_command
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 PASSWORD = "geheim"
 NO_RETRY = "from bleepstore_features.notifications import delivery; delivery.DELAYS = 3600.0, 3600.0"
 """A message that waits for the next attempt at the dead target never arrives."""

@@ -22,7 +22,7 @@ from botocore.auth import S3SigV4Auth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 FIRST = Credentials("admin", "admin-secret")
 OTHER = Credentials("other", "other-secret")
 EVERYONE = (

@@ -141,7 +141,6 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
         assert (code, "Versioning is not enabled for plain" in err) == (2, True)
 
 
-@pytest.mark.ci
 def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
     with Server() as server:
         monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", server.access_key)
@@ -167,7 +166,6 @@ def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
         assert (code, "photos has no snapshot 'tuesday'" in err) == (2, True)
 
 
-@pytest.mark.ci
 def test_undo_at_a_listed_time_exits_with_1_if_objects_are_denied(run, monkeypatch):
     with Server() as server:
         monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", server.access_key)

@@ -17,7 +17,7 @@ from bleepstore_features.undo.undo import Changes, Stopped
 
 from tests.support.runs.chance import rounds
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 ENABLED, SUSPENDED = b"Enabled", b"Suspended"
 
 
@@ -90,7 +90,6 @@ def scene(services, store, bucket):
     return Scene(services, store, bucket)
 
 
-@pytest.mark.quick
 async def test_undo_restores_objects_and_their_properties_and_can_be_undone(scene, store, bucket):
     await scene.put("same", "replaced", "deleted", "tags", "acl", "class", "note", "new-note")
     await store.new_multipart(bucket, "parts", {"p1": 10, "p2": 20})

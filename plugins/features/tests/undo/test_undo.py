@@ -33,7 +33,7 @@ from bleepstore_features.undo.undo import Changes, Stopped, Undo
 
 from tests.support.runs.chance import rounds
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

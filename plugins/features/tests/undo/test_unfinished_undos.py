@@ -12,7 +12,7 @@ from bleepstore_features.undo.undo import Undo
 
 from .test_admin_calls import Client, next_moment, serving
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 KEYS = ("a/1", "a/2", "b/1")
 
 

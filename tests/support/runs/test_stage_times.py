@@ -1,4 +1,4 @@
-"""What a run prints about its failures and its time."""
+"""``.ci/run`` ends with the time of each stage."""
 
 import os
 import subprocess
@@ -7,36 +7,6 @@ from pathlib import Path
 import pytest
 
 from tests.support.repository import ROOT
-from tests.support.runs import suite_report
-
-pytest_plugins = ["pytester"]
-
-
-@pytest.mark.ci
-def test_failure_is_printed_before_the_next_test_and_slowest_files_head_the_report(
-    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(suite_report, "MINIMUM_SECONDS", 0)
-    pytester.makeconftest("""
-        import pytest
-
-        @pytest.hookimpl(tryfirst=True)
-        def pytest_runtest_logreport(report):
-            report.duration = 10 if "test_b" in report.nodeid else 1
-    """)
-    pytester.makepyfile(test_a="def test_wrong(): assert 1 + 1 == 3", test_b="def test_next(): print('next')")
-    done = pytester.runpytest_inprocess("-s", "--disable-plugin-autoload", plugins=[suite_report])
-    done.stdout.fnmatch_lines(
-        [
-            "* failure in call of test_a.py::test_wrong *",
-            "E * assert (1 + 1) == 3",
-            "*next",
-            "* slowest files, of 33 s in all tests *",
-            "    30 s  test_b.py",
-            "     3 s  test_a.py",
-            "* FAILURES *",
-        ]
-    )
 
 
 @pytest.mark.system
