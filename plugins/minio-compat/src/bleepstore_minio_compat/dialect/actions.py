@@ -12,7 +12,6 @@ from bleepstore_minio_compat.admin.policies.statements import ALSO_GOVERNS
 _OF_VERSIONS = {
     f"s3:{verb}Object{noun}": (f"s3:{verb}ObjectVersion{noun}",)
     for verb, noun in (
-        ("Get", ""),
         ("Delete", ""),
         ("Get", "Tagging"),
         ("Put", "Tagging"),
@@ -79,6 +78,10 @@ def required_actions(operation: str, needed: list[str], related: list[str]) -> t
         needed, related = [action], []
     if action == "s3:PutObject":
         return [action], []  # tags and ACL headers need no right
+    if action == "s3:GetObjectVersion":
+        # An allow or a deny of this action also covers s3:GetObject. An allow of s3:GetObject must not give
+        # this action in return, because MinIO requires it for the attributes of a version.
+        return ["s3:GetObject"], related
     if action in _WITHOUT_VERSION:
         return [_WITHOUT_VERSION[action], *needed], related  # s3:DeleteObjectVersion alone deletes nothing
     return needed, related
