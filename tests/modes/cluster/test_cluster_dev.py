@@ -13,6 +13,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
+from tests.support.ports import free_port
 from tests.support.waiting import wait_for
 
 TIMEOUT = 180.0
@@ -56,7 +57,16 @@ def read_until(process: subprocess.Popen[str], condition: Callable[[str], Any]) 
 
 @pytest.mark.timeout(TIMEOUT)
 def test_cluster_dev_starts_and_stops_nodes_of_one_store(tmp_path: Path) -> None:
-    command = (sys.executable, "-m", "bleepstore", "cluster", "dev", str(tmp_path / "try"), "--port", "21000")
+    command = (
+        sys.executable,
+        "-m",
+        "bleepstore",
+        "cluster",
+        "dev",
+        str(tmp_path / "try"),
+        "--port",
+        str(free_port()),
+    )
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             text = read_until(process, lambda text: text.count("in service") == 3)

@@ -118,6 +118,7 @@ def run_page(
         "TMPDIR": str(folder),
         "SERVER": str(server),
         "BLEEPSTORE_SERVER_PORT": port,
+        "MINIO_CONSOLE_ADDRESS": ":0",  # otherwise the console takes port 9001
         "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}",
         "AWS_ACCESS_KEY_ID": "bleepstore",
         "AWS_SECRET_ACCESS_KEY": "bleepstore-secret",
