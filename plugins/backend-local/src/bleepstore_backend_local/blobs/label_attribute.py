@@ -47,7 +47,7 @@ def _checksum(blob: str, label: bytes) -> bytes:
     return zlib.crc32(blob.encode() + label).to_bytes(_SUM, "little")
 
 
-if sys.platform == "linux":
+if hasattr(os, "setxattr"):
 
     def _set(file: int, value: bytes) -> None:
         os.setxattr(file, ATTRIBUTE, value)
@@ -55,7 +55,8 @@ if sys.platform == "linux":
     def _get(path: Path) -> bytes:
         return os.getxattr(path, ATTRIBUTE)
 
-elif sys.platform == "darwin":
+elif sys.platform in ("darwin", "linux"):
+    # A build of Python for Linux can also lack the functions. Linux ignores the further arguments of macOS.
     _library = ctypes.CDLL(None, use_errno=True)
     _library.getxattr.restype = ctypes.c_ssize_t
 
