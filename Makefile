@@ -30,7 +30,7 @@ SHELL := $(CURDIR)/tests/support/runs/timed_shell.sh
 .SHELLFLAGS = target=$@
 endif
 
-.PHONY: help serve test test-ci test-full test-slow test-isolated test-newest test-model test-system test-asgi check format schemas wheels release-check clean
+.PHONY: help serve test test-ci test-full test-slow test-isolated test-newest test-model test-macos test-system test-asgi check format schemas wheels release-check clean
 
 help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
@@ -53,6 +53,7 @@ help:
 	@echo "make test-terraform                            run the tests with Terraform's AWS provider (a large download)"
 	@echo "make test-containers                           run the tests of docs/from-minio/compose.md with Docker or Podman"
 	@echo "make test-gateways [ONLY_GATEWAYS=...]         run the S3 tests through each gateway"
+	@echo "make test-macos                                run the quick tests on Linux, without the calls that macOS lacks"
 	@echo "make test-windows                              install on Python for Windows, and test it under Wine"
 	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
@@ -76,9 +77,10 @@ help:
 unexport PYTHONDONTWRITEBYTECODE
 
 # $(call install,PYTHON,PACKAGES): install packages for this interpreter. uv needs a tenth of pip's time. If it fails,
-# pip tries, because package indexes can be configured for pip only.
+# pip tries, because package indexes can be configured for pip only. PYTHONPATH is cleared, because with
+# core/tests/macos in it, pip would choose the wheels for macOS.
 define install
-	@$(BIN)/uv pip install --quiet --python $(1) $(2) || { echo "uv failed, trying pip" >&2; \
+	@unset PYTHONPATH; $(BIN)/uv pip install --quiet --python $(1) $(2) || { echo "uv failed, trying pip" >&2; \
 		$(BIN)/python -m pip --python $(1) install --quiet --disable-pip-version-check --no-input $(2); }
 endef
 
@@ -91,9 +93,9 @@ endef
 $(BIN)/uv:
 	@test -n "$(PYTHON)" || { echo "BleepStore needs Python 3.11 or newer" >&2; exit 1; }
 	@echo "$(VENV): creating an environment with $(PYTHON)"
-	@$(PYTHON) -m venv $(VENV)
+	@PYTHONPATH= $(PYTHON) -m venv $(VENV)
 	@# If uv does not exist for this machine, the empty file makes `install` use pip.
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary uv -c constraints.txt uv || touch $@
+	@PYTHONPATH= $(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary uv -c constraints.txt uv || touch $@
 
 $(VENV)/.runtime: $(PROJECTS) | $(BIN)/uv
 	@echo "$(VENV): installing the server"
@@ -161,6 +163,12 @@ test-slow: $(VENV)/.tests
 test-isolated:
 	@status=0; for target in $(ISOLATED_TARGETS); do \
 		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
+
+# As on a Mac, a process starts with a limit of 256 open files, and TMPDIR is a long path behind a symbolic link.
+test-macos: $(VENV)/.tests
+	@root=$$(mktemp -d /tmp/macos.XXXXXX) && trap 'rm -rf "$$root"' EXIT && \
+		folder=var/folders/zz/zyxvpxvq6csfxvn/T/ && mkdir -p $$root/private/$$folder && ln -s private/var $$root/var && \
+		ulimit -S -n 256 && TMPDIR=$$root/$$folder PYTHONPATH=core/tests/macos $(MAKE) --no-print-directory test
 
 # The second installation ignores the limits and constraints.txt. The suites are those that depend on uvicorn.
 NEWEST_PYTHON := $(NEWEST_VENV)/bin/python

@@ -5,6 +5,7 @@ import functools
 import gc
 import logging
 import os
+import resource
 from collections.abc import Generator
 from contextlib import suppress
 from importlib.util import find_spec
@@ -33,6 +34,16 @@ pytest.register_assert_rewrite("bleepstore.testing")
 def pytest_configure() -> None:
     """pytest has chosen its own colours by now."""
     shell.isolate()
+    _raise_open_file_limit()
+
+
+def _raise_open_file_limit(wanted: int = 4096) -> None:
+    """A shell on macOS allows 256 open files, and some tests open more connections."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard != resource.RLIM_INFINITY:
+        wanted = min(wanted, hard)
+    if soft < wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 @pytest.hookimpl(wrapper=True)

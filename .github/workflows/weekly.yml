@@ -56,6 +56,20 @@ jobs:
           python-version: "3.x" # botocore drops old versions of Python
       - run: make test-model PYTHON=python
 
+  # The quick tests without the calls that only Linux has.
+  macos-simulation:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: make test-macos PYTHON=python
+
   # The summary of the run compares this commit with the last release.
   instructions:
     runs-on: ubuntu-latest

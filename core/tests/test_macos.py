@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import subprocess
 import sys
 import tomllib
 import urllib.request
@@ -17,6 +18,21 @@ from tests.support.waiting import wait_for
 
 NEW_PROCESS = (sys.executable, "-c", "import os, sys; os.execv(sys.argv[1], sys.argv[1:])")
 MACOS = {"environ": {"PYTHONPATH": str(Path(__file__).parent / "macos")}, "through": NEW_PROCESS}
+
+
+CHECK = """
+import os, pathlib, sys
+assert sys.platform == "darwin" and not hasattr(os, "fdatasync") and not pathlib.Path("/proc/self").exists()
+"""
+START_CHILDREN = """
+import os, subprocess, sys
+from tests.support.commands import run_command
+check, folder = sys.argv[1:]
+os.chdir(folder)
+for environ in (None, {}, {"PYTHONPATH": folder}):
+    subprocess.run([sys.executable, "-c", check], env=environ, check=True)
+run_command("version", prelude=check).check_returncode()
+"""
 
 
 def url_of(server, method):
@@ -65,10 +81,16 @@ def test_worker_is_replaced_without_fork_and_ends_with_the_supervisor(launch):
 
 @pytest.mark.full
 def test_worker_without_fork_reports_why_it_cannot_start(launch, tmp_path):
-    launch(str(tmp_path / "data")).ready()
+    launch(str(tmp_path / "data"), **MACOS).ready()
     second = launch(str(tmp_path / "data"), "--workers", "2", **MACOS)
     assert second.process.wait(60) == 2
     assert second.complaints.count("already in use") == 1
+
+
+@pytest.mark.ci
+def test_simulation_reaches_started_and_forked_processes(tmp_path):
+    environ = {**os.environ, "PYTHONPATH": "core/tests/macos"}
+    subprocess.run([sys.executable, "-c", START_CHILDREN, CHECK, tmp_path], cwd=ROOT, env=environ, check=True)
 
 
 @pytest.mark.parametrize(("machine", "allowed"), [("x86_64", False), ("arm64", True)])

@@ -76,11 +76,16 @@ class Warm:
         ``is_release``: ``more`` selects the code of an earlier release.
         """
         self._lock = threading.Lock()
+        variables = {
+            "PYTHONPATH": os.pathsep.join([*sys.path, str(ROOT)]),
+            # If an import has started a thread, macOS aborts a forked process that uses Objective-C.
+            "OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES",
+        }
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", __name__, prelude, "release" if is_release else "current"],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            env={**environment(), "PYTHONPATH": os.pathsep.join([*sys.path, str(ROOT)]), **(more or {})},
+            env={**environment(), **variables, **(more or {})},
         )
 
     def ask(self, request: str, *arguments: object) -> Any:
@@ -185,7 +190,8 @@ def _fork(
         return pid
     code = 1
     try:
-        os.setpgid(0, 0)  # so that one signal reaches every worker, from the first moment on
+        with suppress(PermissionError):  # macOS can refuse it while the parent does the same
+            os.setpgid(0, 0)  # so that one signal reaches every worker, from the first moment on
         with Path(log).open("ab", buffering=0) as file, Path("/dev/null").open("rb") as nothing:
             os.dup2(nothing.fileno(), 0)
             os.dup2(file.fileno(), 1)
@@ -231,8 +237,18 @@ def _import_release() -> None:
                 importlib.import_module(name)
 
 
+def _ignore_system_proxies() -> None:
+    """On macOS, urllib asks a system library for the proxies, which can crash a forked process."""
+    import urllib.request
+
+    urllib.request.getproxies = urllib.request.getproxies_environment
+    urllib.request.proxy_bypass = urllib.request.proxy_bypass_environment
+
+
 def serve_forks() -> None:
     """Answer requests: ``fork`` a server (see ``_fork``), ``poll PID`` whether and how it has ended."""
+    if sys.platform == "darwin":
+        _ignore_system_proxies()
     preloading.remember_distributions()
     preloading.cache_entry_points()
     if sys.argv[2] == "release":

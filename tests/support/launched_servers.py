@@ -126,6 +126,6 @@ def _servers_in(place: Path) -> Iterator[Callable[..., Server]]:
         yield start
     finally:
         for server in servers:
-            with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses it for zombies
                 os.killpg(server.process.pid, signal.SIGKILL)
             server.process.wait()

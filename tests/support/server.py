@@ -215,7 +215,7 @@ class ServerProcess:
         """Send SIGKILL to all its processes at once."""
         if self.process is None:
             return
-        with suppress(ProcessLookupError):
+        with suppress(ProcessLookupError, PermissionError):  # macOS refuses it for zombies
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
         self.process = None

@@ -278,4 +278,5 @@ async def test_worker_with_a_connection_does_not_exit(monkeypatch: pytest.Monkey
 def test_number_of_processors_respects_the_control_group(tmp_path: Path, quota: str, count: Any) -> None:
     file = tmp_path / "cpu.max"
     file.write_text(quota)
-    assert processors(file) == (count or len(os.sched_getaffinity(0)))
+    available = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    assert processors(file) == (count or available)

@@ -6,6 +6,8 @@ import pytest
 from bleepstore.server import rebalancer as module
 from bleepstore.server.rebalancer import Rebalancer, loop_time
 
+from tests.support.linux_only import needs_proc
+
 ME, OTHER = os.getpid(), 1 << 30
 
 
@@ -60,6 +62,7 @@ def test_process_without_two_measurements_gets_no_connections(clock: Clock) -> N
     assert [clock.look(1.0, 0.0), clock.look(1.0, 0.0), clock.look(1.0, 0.0)] == [0, 0, 16]
 
 
+@needs_proc
 def test_cpu_time_of_a_missing_process_is_unknown() -> None:
     assert loop_time(OTHER) is None
     assert (loop_time(ME) or 0) > 0

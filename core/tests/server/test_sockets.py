@@ -31,7 +31,7 @@ def test_taken_port_is_reported_in_one_line(bound):
 
 
 def test_address_of_another_machine_is_reported_in_one_line():
-    with pytest.raises(BindFailed, match=r"^192\.0\.2\.1:0: Cannot assign requested address$"):
+    with pytest.raises(BindFailed, match=r"^192\.0\.2\.1:0: Can(no|')t assign requested address$"):
         bind("192.0.2.1", 0)
 
 

@@ -46,19 +46,26 @@ async def submit() -> Submit:
 
 
 @pytest.fixture
-async def server(tmp_path: Path, submit: Submit) -> AsyncIterator[CommandServer]:
-    server = CommandServer(tmp_path / "socket", submit)
+def socket_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A relative path, because ``tmp_path`` on macOS is too long for the address of a socket."""
+    monkeypatch.chdir(tmp_path)
+    return Path("socket")
+
+
+@pytest.fixture
+async def server(socket_path: Path, submit: Submit) -> AsyncIterator[CommandServer]:
+    server = CommandServer(socket_path, submit)
     await server.start()
     yield server
     await server.stop(0.01)
 
 
 @pytest.fixture
-async def connect(tmp_path: Path, server: CommandServer) -> AsyncIterator[Callable[..., Any]]:
+async def connect(socket_path: Path, server: CommandServer) -> AsyncIterator[Callable[..., Any]]:
     clients: list[CommandClient] = []
 
     async def begin() -> CommandClient:
-        clients.append(await CommandClient.connect(tmp_path / "socket"))
+        clients.append(await CommandClient.connect(socket_path))
         return clients[-1]
 
     yield begin
@@ -133,10 +140,10 @@ async def test_order_of_one_worker_is_kept(connect: Any, submit: Submit) -> None
 
 
 async def test_frame_beyond_the_bound_closes_that_connection_only(
-    connect: Any, submit: Submit, tmp_path: Path
+    connect: Any, submit: Submit, socket_path: Path
 ) -> None:
     client = await connect()
-    reader, writer = await greeted(tmp_path / "socket")
+    reader, writer = await greeted(socket_path)
     writer.write(HEAD.pack(remote.FRAME + 1, 1) + b"x")
     assert await asyncio.wait_for(reader.read(), PATIENCE) == b""
     writer.close()
@@ -144,8 +151,10 @@ async def test_frame_beyond_the_bound_closes_that_connection_only(
     assert len(submit.seen) == 1
 
 
-async def test_bytes_that_are_no_command_are_answered(connect: Any, submit: Submit, tmp_path: Path) -> None:
-    reader, writer = await greeted(tmp_path / "socket")
+async def test_bytes_that_are_no_command_are_answered(
+    connect: Any, submit: Submit, socket_path: Path
+) -> None:
+    reader, writer = await greeted(socket_path)
     for payload in (b"", b"\x01Z", packed("no command")):
         writer.write(HEAD.pack(len(payload), 5) + payload)
         size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
@@ -166,7 +175,7 @@ async def test_bytes_that_are_no_command_are_answered(connect: Any, submit: Subm
     ],
     ids=["undecodable", "empty", "to nobody", "too long", "cut short"],
 )
-async def test_reply_that_is_not_understood_ends_the_wait_of_all(tmp_path: Path, reply: bytes) -> None:
+async def test_reply_that_is_not_understood_ends_the_wait_of_all(socket_path: Path, reply: bytes) -> None:
     """No caller hangs, and the connection is not used again."""
 
     async def nonsense(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -175,8 +184,8 @@ async def test_reply_that_is_not_understood_ends_the_wait_of_all(tmp_path: Path,
         writer.write(reply)
         writer.close()
 
-    async with await asyncio.start_unix_server(nonsense, tmp_path / "socket"):
-        client = await CommandClient.connect(tmp_path / "socket")
+    async with await asyncio.start_unix_server(nonsense, socket_path):
+        client = await CommandClient.connect(socket_path)
         futures = [client.submit(command(number)) for number in range(3)]
         outcomes = [await outcome(future) for future in futures]
         assert [type(fault) for fault in outcomes] == [MetadataOutage] * 3
@@ -205,9 +214,9 @@ async def test_commands_that_wait_for_replies_have_a_bound(
 
 
 async def test_writer_gets_the_account_of_each_command(
-    tmp_path: Path, server: CommandServer, submit: Submit
+    socket_path: Path, server: CommandServer, submit: Submit
 ) -> None:
-    client = await CommandClient.connect(tmp_path / "socket")
+    client = await CommandClient.connect(socket_path)
 
     async def send(account: str) -> None:
         ACCOUNT.set(account)
@@ -222,14 +231,14 @@ async def test_writer_gets_the_account_of_each_command(
 
 
 async def test_late_command_holds_the_writer_until_every_worker_has_sent_what_it_has(
-    connect: Any, server: CommandServer, submit: Submit, tmp_path: Path
+    connect: Any, server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     held: list[asyncio.Future[Any]] = []
     server.hold = held.append
     client = await connect()
     assert await outcome(client.submit(command(1))) is None
     assert held == []
-    reader, writer = await greeted(tmp_path / "socket")
+    reader, writer = await greeted(socket_path)
     for number in (2, 3):
         payload = packed(command(number), ago=60)
         writer.write(HEAD.pack(len(payload), number) + payload)
@@ -248,14 +257,14 @@ async def test_late_command_holds_the_writer_until_every_worker_has_sent_what_it
 
 
 async def test_writer_goes_on_where_every_command_is_late(
-    monkeypatch: pytest.MonkeyPatch, server: CommandServer, tmp_path: Path
+    monkeypatch: pytest.MonkeyPatch, server: CommandServer, socket_path: Path
 ) -> None:
     """Endless overlapping marks would stop all writes of an overloaded server."""
     now = monotonic()
     monkeypatch.setattr(remote, "monotonic", lambda: now)
     held: list[asyncio.Future[Any]] = []
     server.hold = held.append
-    _, writer = await greeted(tmp_path / "socket")  # answers no mark
+    _, writer = await greeted(socket_path)  # answers no mark
     for _ in range(10):
         server.late(now - 0.3)
         now += 0.4
@@ -268,10 +277,10 @@ async def test_writer_goes_on_where_every_command_is_late(
 
 
 async def test_mark_is_answered_behind_the_commands_that_waited_for_the_writer(
-    server: CommandServer, submit: Submit, tmp_path: Path
+    server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     waiting = 1
-    client = await CommandClient.connect(tmp_path / "socket", unsent=lambda: waiting)
+    client = await CommandClient.connect(socket_path, unsent=lambda: waiting)
     heard = asyncio.ensure_future(server.hear_all())
     for _ in range(100):
         await asyncio.sleep(0)
@@ -328,9 +337,9 @@ async def test_commands_sent_before_the_worker_heard_of_the_stop_are_answered(
 
 
 async def test_worker_that_ignores_the_stop_is_disconnected(
-    server: CommandServer, submit: Submit, tmp_path: Path
+    server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
-    reader, writer = await asyncio.open_unix_connection(tmp_path / "socket")
+    reader, writer = await asyncio.open_unix_connection(socket_path)
     payload = packed(command())
     writer.write(HEAD.pack(len(payload), 1) + payload)
     await submit.wait_for_commands(1)
@@ -340,24 +349,24 @@ async def test_worker_that_ignores_the_stop_is_disconnected(
 
 
 async def test_command_of_a_worker_that_dies_is_applied_all_the_same(
-    server: CommandServer, submit: Submit, tmp_path: Path
+    server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     """The command was sent, and the writer continues."""
-    _, writer = await asyncio.open_unix_connection(tmp_path / "socket")
+    _, writer = await asyncio.open_unix_connection(socket_path)
     payload = packed(command())
     writer.write(HEAD.pack(len(payload), 1) + payload)
     writer.transport.abort()
-    client = await CommandClient.connect(tmp_path / "socket")
+    client = await CommandClient.connect(socket_path)
     assert await outcome(client.submit(command(2))) is None
     assert command(2) in submit.seen
     await client.close()
 
 
 async def test_command_without_a_reply_has_an_unknown_outcome_and_is_not_sent_again(
-    server: CommandServer, submit: Submit, tmp_path: Path
+    server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     submit.held = True
-    client = await CommandClient.connect(tmp_path / "socket")
+    client = await CommandClient.connect(socket_path)
     future = client.submit(command())
     await submit.wait_for_commands(1)
     for worker in list(server.workers):
@@ -381,7 +390,7 @@ async def test_worker_that_stops_waits_for_its_replies(connect: Any, submit: Sub
 
 
 @pytest.mark.parametrize("said", [b"", HEAD.pack(7, 0) + remote.LEAVING, HEAD.pack(2, 0) + b"??"])
-async def test_no_command_is_sent_before_the_writer_greets(tmp_path: Path, said: bytes) -> None:
+async def test_no_command_is_sent_before_the_writer_greets(socket_path: Path, said: bytes) -> None:
     """A client can connect to the socket of a process that is dying."""
     got: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
@@ -391,13 +400,13 @@ async def test_no_command_is_sent_before_the_writer_greets(tmp_path: Path, said:
         got.set_result(await reader.read())
         writer.close()
 
-    async with await asyncio.start_unix_server(dying, tmp_path / "socket"):
+    async with await asyncio.start_unix_server(dying, socket_path):
         with pytest.raises(ConnectionAbortedError):
-            await CommandClient.connect(tmp_path / "socket")
+            await CommandClient.connect(socket_path)
         assert await asyncio.wait_for(got, PATIENCE) == b""
 
 
-async def test_writer_of_another_version_is_refused_by_name(tmp_path: Path) -> None:
+async def test_writer_of_another_version_is_refused_by_name(socket_path: Path) -> None:
     """Commands are packed by position: after an upgrade under a running server, none may be sent."""
     received: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
@@ -407,7 +416,7 @@ async def test_writer_of_another_version_is_refused_by_name(tmp_path: Path) -> N
         received.set_result(await reader.read())
         writer.close()
 
-    async with await asyncio.start_unix_server(upgraded, tmp_path / "socket"):
+    async with await asyncio.start_unix_server(upgraded, socket_path):
         with pytest.raises(MetadataFailed, match="another version of BleepStore: restart the server"):
-            await CommandClient.connect(tmp_path / "socket")
+            await CommandClient.connect(socket_path)
         assert await asyncio.wait_for(received, PATIENCE) == b""

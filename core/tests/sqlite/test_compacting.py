@@ -15,6 +15,7 @@ from bleepstore.sqlite import compacting, directory_locks
 from bleepstore.sqlite.schema import open_writer
 from bleepstore.terminal import NO_STORE
 
+from tests.support.linux_only import needs_proc
 from tests.support.releases.archives import unpack
 
 pytestmark = pytest.mark.ci
@@ -153,7 +154,7 @@ async def test_interrupted_run_leaves_the_database_as_it_was(old, monkeypatch):
     assert (read(old, "PRAGMA auto_vacuum"), read(old, "PRAGMA integrity_check")) == ([(0,)], [("ok",)])
 
 
-@pytest.mark.skipif(not Path("/proc/self/fd").is_dir(), reason="only Linux lists the open files")
+@needs_proc
 @pytest.mark.anyio
 async def test_temporary_files_are_on_the_disk_of_the_database(old, monkeypatch):
     folders = set()

@@ -41,7 +41,7 @@ async def test_scan_that_is_cancelled_while_it_opens_leaves_no_thread(tmp_path: 
     assert not thread.is_alive()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems have no priorities of threads")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has priorities of threads")
 async def test_search_runs_with_a_lower_priority_than_requests(tmp_path: Path) -> None:
     engine = SqliteEngine(tmp_path / "metadata.db", durable=False)
     await engine.start()

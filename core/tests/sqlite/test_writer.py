@@ -295,7 +295,7 @@ def full(monkeypatch: pytest.MonkeyPatch) -> Callable[[bool], None]:
 
     def be(yes: bool) -> None:
         if yes:
-            monkeypatch.setattr(os, "posix_fallocate", fallocate)
+            monkeypatch.setattr(os, "posix_fallocate", fallocate, raising=False)  # macOS lacks it
         else:
             monkeypatch.undo()
 

@@ -58,6 +58,8 @@ class Writes:
 
 @pytest.fixture
 def writes(storage, root, monkeypatch):
+    if not direct_writes.O_DIRECT:
+        pytest.skip("only Linux has O_DIRECT")
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")

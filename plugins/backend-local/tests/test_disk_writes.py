@@ -134,6 +134,8 @@ async def disks(storage, root, monkeypatch):
 @pytest.fixture
 def direct(storage, root):
     """DATA is written past the page cache. Name it before ``disks``."""
+    if not direct_writes.O_DIRECT:
+        pytest.skip("only Linux has O_DIRECT")
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")

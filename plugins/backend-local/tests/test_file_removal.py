@@ -21,9 +21,10 @@ from bleepstore_backend_local.blobs import file_removal
 from bleepstore_backend_local.blobs.file_removal import MIB, FileRemover
 from bleepstore_backend_local.blobs.reading import LocalReader
 
+from tests.support.linux_only import needs_proc
 from tests.support.waiting import PATIENCE
 
-pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
+pytestmark = [pytest.mark.anyio, needs_proc]
 
 DATA = secrets.token_bytes(3 * MIB + 5)
 ALL_STEPS = [MIB * half // 2 for half in range(6, 0, -1)]

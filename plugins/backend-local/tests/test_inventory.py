@@ -10,6 +10,7 @@ from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blobs.format import BLOCK
 
+from tests.support.linux_only import needs_fadvise
 from tests.support.syncs import watch_syncs
 
 pytestmark = pytest.mark.anyio
@@ -112,7 +113,7 @@ async def test_any_flipped_byte_and_any_other_length_is_found(storage, put, size
         await storage.verify(Blob(name=blob.name, size=size + 1))
 
 
-@pytest.mark.skipif(not hasattr(os, "posix_fadvise"), reason="only Linux has posix_fadvise")
+@needs_fadvise
 async def test_blob_is_read_from_the_disk_and_leaves_no_pages(storage, put, monkeypatch):
     """What memory has of a file is no proof of what the disk has."""
     blob = await put(b"x")

@@ -48,6 +48,8 @@ def threads(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def library(monkeypatch: pytest.MonkeyPatch) -> None:
     """What is cached is read by the C library, as on Pythons that lack ``os.RWF_NOWAIT``."""
+    if system_calls._preadv2 is None:
+        pytest.skip("only Linux has preadv2")
     monkeypatch.setattr(reading, "read_cached", system_calls.read_by_library)
 
 
@@ -62,11 +64,13 @@ def way(request: pytest.FixtureRequest) -> None:
 def page_cache(tmp_path: Path) -> None:
     """Linux tells a reader whether a file is cached, but not on tmpfs, where some systems keep ``/tmp``."""
     preadv2 = getattr(ctypes.CDLL(None), "preadv2", None)  # some builds of Python cannot pass the flag
+    if preadv2 is None or reading.read_cached is None:
+        pytest.skip("only Linux has preadv2")
     buffer = ctypes.create_string_buffer(1)
     vector = (ctypes.c_size_t * 2)(ctypes.addressof(buffer), 1)
     with (tmp_path / "probe").open("w+b", buffering=0) as file:
         file.write(b"x")
-        if not preadv2 or preadv2(file.fileno(), vector, 1, ctypes.c_long(0), RWF_NOWAIT) != 1:
+        if preadv2(file.fileno(), vector, 1, ctypes.c_long(0), RWF_NOWAIT) != 1:
             pytest.skip("the temporary folder does not support reads from the cache alone")
 
 

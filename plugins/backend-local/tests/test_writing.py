@@ -396,7 +396,7 @@ async def test_disk_begins_to_write_while_more_of_a_body_comes(storage, monkeypa
     assert spans == ([(0, 4 * MIB), (4 * MIB, 4 * MIB)] if durable else [])
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems are not asked")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has sync_file_range")
 def test_disk_is_asked_for_a_span_of_a_file(tmp_path):
     assert system_calls._sync_file_range is not None
     with (tmp_path / "file").open("wb", buffering=0) as file:

@@ -4,7 +4,6 @@ import bz2
 import gzip
 import json
 import os
-import sys
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from botocore.exceptions import ClientError
 from plugins.select.tests.select_queries_in_process import HEADER, LINES, PARQUET, PLAIN, parquet
 from tests.support.accounts import SECOND, THIRD
 from tests.support.encryption import MODES, encrypting_server, to_read, upload_in_parts
+from tests.support.linux_only import needs_proc
 from tests.support.waiting import wait_for
 from tests.support.wire.bystander import Bystander
 from tests.support.wire.signed_wire import Unsigned
@@ -192,7 +192,7 @@ def test_endless_query_is_stopped_at_the_timeout(tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+@needs_proc
 def test_query_has_low_priority_holds_its_slot_and_ends_when_the_client_leaves(tmp_path):
     with running(tmp_path, select={"queries": 1, "queue_timeout": "10ms"}) as server:
         events = start(server.s3, **ENDLESS, RequestProgress={"Enabled": True})

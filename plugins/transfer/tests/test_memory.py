@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.linux_only import needs_proc
+
 MIB = 1024 * 1024
 AT_ONCE = 8
 SIZE = 64 * MIB
@@ -41,7 +43,7 @@ def peak(*arguments: object) -> float:
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.platform != "linux", reason="no /proc")
+@needs_proc
 def test_large_objects_pass_through_a_few_buffers(tmp_path: Path) -> None:
     folder = tmp_path / "tree/photos"
     folder.mkdir(parents=True)

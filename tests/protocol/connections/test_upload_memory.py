@@ -2,7 +2,6 @@
 
 import re
 import socket
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -13,10 +12,11 @@ import pytest
 from bleepstore.auth.signatures.presign import presign
 
 from tests.support.accounts import FIRST
+from tests.support.linux_only import needs_proc
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+pytestmark = needs_proc
 
 UPLOADS = 300
 BODY = bytes(2 * 1024 * 1024)

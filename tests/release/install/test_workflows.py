@@ -30,6 +30,7 @@ def test_workflows_run_all_levels_and_the_release_check():
             "make test-terraform",
             "make test-newest",
             "make test-model",
+            "make test-macos",
             "make instructions",
         ],
     }

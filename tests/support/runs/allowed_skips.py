@@ -24,11 +24,7 @@ class Skip(NamedTuple):
 NOT_LINUX = "other systems than Linux do not have what the test measures"
 NO_NETWORK = "network namespaces need root, /dev/net/tun and programs of the system"
 ALLOWED = (
-    Skip("*", "reads /proc", NOT_LINUX),
-    Skip("*", "no /proc", NOT_LINUX),
-    Skip("*", "only Linux lists the open files", NOT_LINUX),
-    Skip("*", "other systems have no priorities of threads", NOT_LINUX),
-    Skip("*", "other systems are not asked", NOT_LINUX),
+    Skip("*", "only Linux has *", NOT_LINUX),
     Skip(
         "tests/protocol/connections/test_ipv6.py::*", "the kernel has no ::1*", "many containers have no IPv6"
     ),

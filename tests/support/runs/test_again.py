@@ -105,7 +105,7 @@ def test_good():
 def test_without_a_tool():
     pytest.skip("nginx is missing")
 
-@pytest.mark.skipif(True, reason="reads /proc")
+@pytest.mark.skipif(True, reason="only Linux has /proc")
 def test_of_linux():
     pass
 
@@ -115,7 +115,7 @@ def test_known_failure():
 
 def test_timeout_then_skip():
     once("skip", time_out)
-    pytest.skip("reads /proc")
+    pytest.skip("only Linux has /proc")
 '''
 ACQUITTED = ("timeout", "deadline", "program", "port", "left_open")
 

@@ -28,8 +28,8 @@ def test_named_tests_exist_and_are_quick_or_ci():
 
 
 def test_no_skip_of_a_named_test_is_allowed():
-    assert is_allowed("tests/test_other.py::test_other", "no /proc")
-    assert not any(is_allowed(f"{test}[case]", "no /proc") for test in promises.NAMED_TESTS)
+    assert is_allowed("tests/test_other.py::test_other", "only Linux has /proc")
+    assert not any(is_allowed(f"{test}[case]", "only Linux has /proc") for test in promises.NAMED_TESTS)
 
 
 def test_ci_runs_both_levels_without_a_filter():
