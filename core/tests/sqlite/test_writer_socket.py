@@ -48,6 +48,7 @@ async def test_path_may_be_longer_than_an_address(
     monkeypatch.setattr(writer_socket, "DESCRIPTORS", descriptors)
     folder = tmp_path / ("long-" * 12) / ("name-" * 12)
     folder.mkdir(parents=True)
+    monkeypatch.setattr("tempfile.tempdir", str(folder.parent))
     server = CommandServer(folder / "socket", Submit())
     await server.start()
     client = await CommandClient.connect(folder / "socket")

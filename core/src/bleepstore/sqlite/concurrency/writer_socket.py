@@ -102,7 +102,7 @@ def _remove_folder(other: Path) -> None:
 @contextlib.contextmanager
 def short_path(path: Path) -> Iterator[str]:
     """A path of the socket that fits into a socket address, which is limited to about 100 bytes."""
-    if len(os.fsencode(path)) < 100:
+    if _fits_address(path):
         yield str(path)
         return
     if DESCRIPTORS.is_dir():
@@ -112,10 +112,18 @@ def short_path(path: Path) -> Iterator[str]:
         finally:
             os.close(folder)
         return
-    with tempfile.TemporaryDirectory(prefix="bleepstore") as place:  # macOS has no /proc/self/fd
+    # macOS has no /proc/self/fd, so a link stands for the folder. TMPDIR can itself be too long.
+    parent = tempfile.gettempdir()
+    if not _fits_address(Path(parent, "bleepstoreXXXXXXXX", "data", path.name)):
+        parent = FURTHER_FOLDERS[0]
+    with tempfile.TemporaryDirectory(prefix="bleepstore", dir=parent) as place:
         link = Path(place, "data")
         link.symlink_to(path.parent.absolute())
         yield str(link / path.name)
+
+
+def _fits_address(path: Path) -> bool:
+    return len(os.fsencode(path)) < 100
 
 
 def _bound(path: Path) -> socket.socket:
