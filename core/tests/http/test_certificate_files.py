@@ -21,8 +21,8 @@ NOBODY = 65534
 
 @pytest.fixture
 def files():
-    """A valid pair in a folder that every user can enter."""
-    with tempfile.TemporaryDirectory() as folder:
+    """A valid pair in a folder that every user can enter. On macOS, TMPDIR is private."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
         Path(folder).chmod(0o755)
         certificate, key = write_certificate(Path(folder), 100, 50)
         for path in certificate, key:

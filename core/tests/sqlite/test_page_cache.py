@@ -17,6 +17,7 @@ pytestmark = pytest.mark.anyio
 def disk(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     """Simulates the bytes that this thread reads from the disk, and the time."""
     disk = SimpleNamespace(ru_inblock=0, now=1000.0)
+    monkeypatch.setattr(resource, "RUSAGE_THREAD", 1, raising=False)  # macOS lacks it
     monkeypatch.setattr(resource, "getrusage", lambda who: disk)
     monkeypatch.setattr(module, "monotonic", lambda: disk.now)
     return disk
