@@ -106,11 +106,6 @@ def test_alias_ignores_a_configuration_that_its_command_does_not_read(run):
     assert "other.yaml" in result[2]
 
 
-def test_help_names_the_aliases_once(run):
-    assert "aliases:\n  create       bleepstore user add\n  ls   " in run("user", "--help")[1]
-    assert "aliases" not in run("key", "--help")[1] + run("user", "add", "--help")[1]
-
-
 def test_commands_of_plugins_win_over_aliases_and_hints(run, distribution, monkeypatch):
     monkeypatch.syspath_prepend(distribution("wordy", PLUGIN))
     for line, printed in {

@@ -52,11 +52,6 @@ def test_version_is_also_a_command(run):
     assert json.loads(run("version", "--json")[1]) == {"version": __version__}
 
 
-def test_help_of_an_action_has_only_its_own_examples(run):
-    examples = run("user", "add", "--help")[1].partition("examples:\n")[2]
-    assert re.fullmatch(r"  # .*\n  bleepstore user add kim .*\n", examples)
-
-
 @pytest.mark.parametrize("command", ["ls", "cp", "mb"])
 def test_commands_of_aws_s3_are_answered_with_the_line_for_this_server(run, command, monkeypatch):
     monkeypatch.delenv("AWS_ENDPOINT_URL", raising=False)

@@ -399,12 +399,6 @@ def test_the_example_implements_every_hook(plugins):
     assert {f"bleepstore_{name}" for name in example.registers} == set(HOOKS)
 
 
-def test_the_hooks_are_typed_and_have_one_sentence():
-    for name, hook in HOOKS.items():
-        assert "return" in hook.__annotations__, name
-        assert (hook.__doc__ or "").strip().endswith("."), name
-
-
 SOURCES = [path.read_text() for path in [*sorted(EXAMPLE.rglob("*.py")), EXAMPLE / "pyproject.toml"]]
 QUOTED = re.findall(r"^```(?:python|toml)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)
 

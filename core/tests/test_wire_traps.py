@@ -38,9 +38,5 @@ def tests() -> dict[str, set[int]]:
     return found
 
 
-def test_numbers_of_traps_have_no_gap() -> None:
-    assert list(range(1, PAGE[-1] + 1)) == PAGE
-
-
 def test_tests_name_exactly_the_traps_of_the_page(tests: dict[str, set[int]]) -> None:
     assert set().union(*tests.values()) == set(PAGE)

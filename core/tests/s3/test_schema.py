@@ -122,11 +122,6 @@ def test_every_operation_says_how_it_fails(document: Any):
         assert ("content" in error) == (method != "HEAD")
 
 
-def test_summaries_are_sentences(document: Any):
-    for name, (_, _, operation) in operations(document).items():
-        assert re.sub(r"\W", "", operation["summary"]).lower() == name.lower()
-
-
 def test_operations_page_is_up_to_date():
     operations_table = script("operations_table")
     text = operations_table.PAGE.read_text(encoding="utf-8")

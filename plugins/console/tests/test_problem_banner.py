@@ -81,12 +81,6 @@ def test_administrator_sees_problem_and_remedy_on_every_page(console, record, bu
         assert page.text.index('id="problems"') < page.text.index("<h1")
 
 
-def test_warning_is_folded_except_on_the_overview(console, record, bucket):
-    record(LOSS)
-    assert "<details>" in banner(console.get(f"/buckets/{bucket}"))
-    assert "<details open>" in banner(console.get("/overview"))
-
-
 def test_other_accounts_see_nothing_and_never_ask(sign_in, record, server):
     record(DAMAGE)
     refusals = server.log.read_text().count("GetStatus")

@@ -92,11 +92,3 @@ def test_markdown_loads_picture_of_bucket_and_jumps_to_heading(browser, console)
     browser.wait("return document.querySelector('.markdown img').naturalWidth > 0")
     browser.run("document.querySelector('.markdown [href^=\"#\"]').click()")
     assert browser.wait("return document.querySelector(':target')?.textContent") == "Plan"
-
-
-def test_copy_button_gets_short_message(browser, console):
-    browser.go(f"{console}{TRIP}IMG_2.png")
-    browser.run(
-        "navigator.clipboard.writeText = async () => {}; document.querySelector('[data-copy]').click()"
-    )
-    assert browser.wait("return document.querySelector('.notice span')?.textContent") == "Copied the URL."

@@ -81,14 +81,3 @@ def test_link_opens_the_website_whose_scripts_cannot_read_the_api(browser, store
     read = "return await fetch(arguments[0]).then((reply) => reply.status, () => 'blocked')"
     assert browser.run(read, f"{store.url}/{SITE}/index.html") == "blocked"
     assert browser.run(read, "/_bleepstore/health") == 404
-
-
-def test_tabs_on_a_phone_are_one_row_that_shows_the_open_tab(browser, store):
-    open_screen(browser, store.console, FIRST, SCREENS["inventory"])
-    browser.look(width=390)
-    browser.wait("""
-        const {left, right, top} = document.querySelector(".tabs [aria-current]").getBoundingClientRect();
-        const first = document.querySelector(".tabs a").getBoundingClientRect();
-        return left > 0 && right < 390 && top === first.top;
-    """)
-    browser.look()

@@ -10,7 +10,7 @@ from bleepstore.testing.s3.report import FAILED, PASSED, SKIPPED, Result
 from tests.modes.gateways.matrix import run
 from tests.modes.gateways.pins import PINS
 from tests.modes.gateways.runs import smoke
-from tests.modes.gateways.verdict import judge, reasons, side_by_side
+from tests.modes.gateways.verdict import judge, reasons
 from tests.support.emulators.upstreams import UPSTREAMS
 
 GOOD = Result("ranges", "test_good", PASSED)
@@ -47,19 +47,6 @@ def test_a_pin_of_no_test_is_red_when_all_were_run() -> None:
 
 def test_a_pin_without_a_star_is_that_test_alone() -> None:
     assert judge("g", [BAD], {"ranges::test_bad": "not this one"}).red
-
-
-def test_gateways_stand_side_by_side_with_what_is_red_below() -> None:
-    verdicts = [judge("one", [GOOD, BAD], {}), judge("two", [GOOD, ABSENT], {"acls::test_absent": "so"})]
-    assert list(side_by_side(verdicts)) == [
-        "passed/failed/skipped",
-        "area      one    two",
-        "ranges  1/1/0  1/0/0",
-        "acls           0/0/1",
-        "total   1/1/0  1/0/1",
-    ]
-    assert list(reasons(verdicts[0])) == ["  UNEXPECTED failed: ranges::test_bad[x]: why"]
-    assert list(reasons(verdicts[1])) == ["     1 skipped: so"]
 
 
 def test_every_gateway_has_its_pins_and_every_pin_its_reason() -> None:

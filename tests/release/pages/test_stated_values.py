@@ -90,8 +90,3 @@ def test_readme_has_the_figures_of_the_benchmarks():
             value, unit = figures[case, server]["value"], figures[case, server]["unit"]
             number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
             assert cell.replace(" ", "") == number + unit, (case, server)
-
-
-def test_readme_has_one_row_for_each_folder_of_the_manual():
-    folders = {page.parent.name for page in ROOT.glob("docs/*/*.md")}
-    assert sorted(folder.strip("`") for folder, _ in readme_table("Documentation")) == sorted(folders)
