@@ -10,7 +10,9 @@ import pytest
 from bleepstore.auth.signatures.presign import presign
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
 
-UMASKS = pytest.mark.parametrize("umask", [0o022, 0o000], ids=["022", "000"])
+UMASKS = pytest.mark.parametrize(
+    "umask", [pytest.param(0o022, marks=pytest.mark.full), 0o000], ids=["022", "000"]
+)
 
 
 def modes(top: Path) -> dict[str, int]:
@@ -51,7 +53,6 @@ def bleepstore(*arguments: str, umask: int, folder: Path) -> None:
     subprocess.run(command, cwd=folder, umask=umask, check=True, capture_output=True, timeout=120)
 
 
-@pytest.mark.full
 @UMASKS
 def test_served_store_is_private_and_its_export_as_the_umask_says_below_a_private_folder(launch, umask):
     under = ("sh", "-c", f'umask {umask:03o}; exec "$@"', "sh")

@@ -254,6 +254,7 @@ def test_a_bucket_that_was_made_with_an_error_is_removed(conformance, stub) -> N
     assert report.left_behind == {}
 
 
+@pytest.mark.ci
 def test_foreign_buckets_are_not_written_where_the_server_ignores_the_host(conformance, stub) -> None:
     written = set()
 

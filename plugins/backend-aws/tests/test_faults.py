@@ -231,7 +231,6 @@ async def test_a_read_whose_connection_breaks_goes_on_at_the_same_token(
     }
 
 
-@pytest.mark.full
 async def test_a_read_is_never_continued_in_another_state(
     storage: AwsBackend, faults: Faults, read: Read
 ) -> None:
@@ -304,7 +303,6 @@ async def test_bytes_that_are_stored_wrong_are_removed_and_an_etag_that_tells_no
     assert (await put(storage)).token == other
 
 
-@pytest.mark.full
 async def test_a_part_that_is_stored_wrong_fails_the_write(
     storage: AwsBackend, faults: Faults, uploads: Callable[[], list[str]]
 ) -> None:

@@ -138,7 +138,6 @@ async def test_conflict_while_an_upload_is_completed_ends_the_upload(
     assert [request.method for request in faults.seen].count("POST") == 2  # the first began the upload
 
 
-@pytest.mark.full
 async def test_an_error_in_an_answer_of_success_is_an_error(
     storage: AwsBackend, faults: Faults, read: Read
 ) -> None:

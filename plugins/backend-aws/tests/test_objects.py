@@ -156,7 +156,6 @@ async def test_stat_tells_the_token_the_fingerprint_and_all_that_was_given(
     assert await storage.stat("bucket/nothing") is None
 
 
-@pytest.mark.full
 async def test_a_large_body_is_published_on_its_condition_alone(
     storage: AwsBackend, write: Write, read: Read, uploads: Callable[[], list[str]]
 ) -> None:
@@ -221,7 +220,6 @@ async def test_stopping_ends_the_writes_under_way(
     assert uploads() == []
 
 
-@pytest.mark.full
 async def test_upkeep_aborts_the_uploads_that_a_dead_process_left(
     storage: AwsBackend, write: Write, uploads: Callable[[], list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:

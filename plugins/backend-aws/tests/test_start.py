@@ -64,9 +64,8 @@ PROBED = [
 ]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("operation", "like"), PROBED)
-@pytest.mark.parametrize("how", ["ignored", "not built"])
+@pytest.mark.parametrize("how", ["ignored", pytest.param("not built", marks=pytest.mark.full)])
 async def test_an_upstream_without_a_precondition_is_refused_by_name(
     make: Callable[..., AwsBackend],
     faults: Faults,

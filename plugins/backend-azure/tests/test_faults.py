@@ -185,6 +185,16 @@ async def test_lost_answer_to_a_delete_is_no_failure(storage: AzureBackend, faul
     assert await storage.stat(blob.name) is None
 
 
+async def test_delete_with_an_outdated_or_missing_token_keeps_the_object(storage: AzureBackend):
+    """The kit also asserts this, but CI does not run it with Azure."""
+    old = await put(storage, b"old")
+    new = await put(storage, b"new", expect=old.token)
+    for token in (old.token, None):
+        with pytest.raises(TokenMismatch):
+            await storage.delete(old.name, token=token)
+    assert await read(storage, new) == b"new"
+
+
 @bodies
 async def test_success_of_another_is_not_taken_for_ones_own(
     storage: AzureBackend, faults: Faults, container: ContainerClient, body: bytes

@@ -52,7 +52,6 @@ def test_wrong_sign_ins_do_not_delay_another_key_of_the_same_address(proxied):
     assert (replies[-1].status_code, post(proxied, KEYS, "192.0.2.4", "127.0.0.1").status_code) == (429, 303)
 
 
-@pytest.mark.full
 def test_forged_addresses_do_not_help_against_the_delay(proxied):
     wrong = {**KEYS, "secret_key": "wrong"}
     replies = [post(proxied, wrong, f"192.0.2.{10 + n}", "127.0.0.9") for n in range(MAX_FAILURES + 1)]

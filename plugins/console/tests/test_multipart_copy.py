@@ -73,7 +73,6 @@ def test_metadata_of_large_object_is_replaced(run, s3, bucket):
     )
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("written", [KEY, "new"])
 def test_write_to_source_or_target_during_the_move_is_kept(run, s3, bucket, monkeypatch, written):
     copy_part = multipart_copy._copy_part

@@ -67,7 +67,6 @@ def test_deleted_objects_are_kept_for_the_days_of_the_form(s3, bucket, page, sav
     assert "versioning is suspended" in save("deleted", do="suspend")
 
 
-@pytest.mark.full
 def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save):
     for number in range(4):
         s3.put_object(Bucket=bucket, Key=f"logs/{number}", Body=b"12345")
@@ -174,7 +173,6 @@ def test_document_is_edited_as_text(s3, bucket, page, save):
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "c", "Value": "d"}]
 
 
-@pytest.mark.full
 def test_bucket_is_deleted_only_if_its_name_is_entered(s3, bucket, console, save):
     save("deleted", do="enable")
     s3.put_object(Bucket=bucket, Key="a", Body=b"")

@@ -118,7 +118,6 @@ def test_right_that_is_removed_ends_at_once(console, server, s3, bucket, name):
         user.list_objects_v2(Bucket=bucket)
 
 
-@pytest.mark.full
 def test_user_is_deleted_only_after_its_name_was_typed(console, name):
     add(console, name, "read-write")
     refused = console.post("/users/delete", data={"user": name, "typed": "another"})

@@ -100,7 +100,6 @@ def test_settings_are_copied_once_and_the_policy_gets_the_new_name(run, place):
     assert run("--replica", "--into", "renamed").out == "1 object, 1 here already: clean\n"
 
 
-@pytest.mark.full
 def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucket):
     run("--settings")
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, Sid="New"))

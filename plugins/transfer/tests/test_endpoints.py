@@ -288,6 +288,7 @@ def test_export_below_a_prefix_needs_one_bucket(filled, s3, url):
     assert [e["Key"] for e in s3.list_objects_v2(Bucket="all")["Contents"]] == ["of it/song"]
 
 
+@pytest.mark.ci
 def test_export_keeps_existing_objects_without_overwrite(filled, s3, url):
     s3.create_bucket(Bucket="music")
     s3.put_object(Bucket="music", Key="song", Body=b"lo")

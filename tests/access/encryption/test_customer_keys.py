@@ -153,7 +153,6 @@ def test_form_upload_is_encrypted(server, s3, bucket, fields):
     assert server.files_with(data) == []
 
 
-@pytest.mark.full
 def test_key_is_in_no_error_log_file_or_admin_reply(start):
     """Wire trap 171"""
     server = start(

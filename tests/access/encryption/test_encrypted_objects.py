@@ -64,7 +64,6 @@ def test_range_returns_exactly_its_bytes(server, s3, bucket, mode):
             )
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("mode", ENCRYPTED)
 def test_multipart_upload_is_encrypted_and_read_by_parts(server, s3, bucket, mode):
     """Wire trap 162"""

@@ -174,7 +174,6 @@ def test_unusable_key_file_fails_only_encrypted_objects_until_it_is_restored(
     assert server.read("vault", "encrypted") == b"secret"
 
 
-@pytest.mark.full
 def test_store_whose_root_key_is_no_longer_configured_stores_nothing_unprotected(start, root, tmp_path):
     server = start(encryption=root)
     server.s3.put_object(Bucket="vault", Key="k", Body=b"secret")

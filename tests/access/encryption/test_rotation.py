@@ -70,7 +70,6 @@ def test_rotate_serves_new_objects_and_rekey_rewrites_old_ones(start, tmp_path):
     assert "no such bucket" in server.run("rekey", then=["--bucket", "other"], status=2)
 
 
-@pytest.mark.full
 def test_old_root_key_is_not_needed_after_add_and_rotate(start, tmp_path):
     file = key_file(tmp_path / "root.key")
     server, old = start(encryption={"root_key_file": str(file)}), file.read_text()
@@ -89,7 +88,6 @@ def test_old_root_key_is_not_needed_after_add_and_rotate(start, tmp_path):
         server.read("vault", "s3")
 
 
-@pytest.mark.full
 def test_rotate_after_the_loss_of_the_root_key_needs_force_and_destroys_nothing(start, tmp_path):
     file = key_file(tmp_path / "root.key")
     server, lost = start(encryption={"root_key_file": str(file)}), file.read_text()

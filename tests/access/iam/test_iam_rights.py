@@ -73,7 +73,6 @@ def test_number_of_thousands_of_digits_is_refused(adding):
         adding(FIRST, MaxItems="1" * 5000).list_users()
 
 
-@pytest.mark.full
 def test_right_to_own_user_allows_no_action_on_other_entities(iam, server, new_user, name):
     """Each action gets all parameters with names, and only ``UserName`` names the permitted user."""
     pair, other = new_user(OF_ITSELF), new_user()

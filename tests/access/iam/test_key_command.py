@@ -110,7 +110,6 @@ def test_secret_after_the_name_is_refused_and_not_shown(run, name):
     assert (code, "can see arguments" in error, "s3cr3t" in error) == (2, True, False)
 
 
-@pytest.mark.full
 def test_refusal_leaves_existing_users_unchanged(run, connect, name):
     run("add", name, "--access-key", name, "--rights", "read-only", stdin=SECRET.encode())
     before = listed(run, name)
@@ -176,7 +175,6 @@ def test_older_server_creates_plain_keys_and_refuses_others(run, iam, name, monk
     assert run("add", name)[0] == run("key", name)[0] == 0
 
 
-@pytest.mark.full
 def test_key_has_only_its_rights_until_it_expires(run, connect, name, bucket):
     run("add", name, "--rights", "read-write")
     pair = pair_in(run("key", name, "--rights", f"read-only:{bucket}/private", "--expires", "2d")[1])

@@ -138,7 +138,6 @@ def test_salvage_does_not_take_a_key_with_a_damaged_policy(old, keys, new_server
     assert reads(new.url, keys["limited"]) == UNKNOWN_KEY
 
 
-@pytest.mark.full
 def test_restore_has_the_keys_of_the_backup_and_ends_all_sessions(old, keys, new_server, tmp_path):
     set_status(old.url, keys["limited"], "Inactive")
     set_status(old.url, keys["limited"], "Active")
@@ -175,7 +174,6 @@ def test_session_works_if_the_clock_is_behind_that_of_the_restore(old):
     assert reads(old.start().url, request_session(old.url, FIRST)) == ALL
 
 
-@pytest.mark.full
 def test_other_store_with_the_same_keys_refuses_the_sessions(old, keys, new_server, tmp_path):
     new = new_server("new")
     old.run("export", then=[tmp_path / "export"])

@@ -171,7 +171,6 @@ def use_query(scene, pair, service, **parameters):
     return scene.http.post(request.url, headers=dict(request.headers))
 
 
-@pytest.mark.full
 def test_no_output_contains_a_secret_key_or_a_token(scene):
     url, alice = scene.server.url, scene.alice
     new_key = {"UserName": "alice", "AccessKeyId": "alice-app", "SecretAccessKey": CHOSEN_SECRET}

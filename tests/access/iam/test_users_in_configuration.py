@@ -117,7 +117,6 @@ def test_unchanged_entries_write_nothing_and_changed_secret_ends_sessions(any_st
         assert (store.put(APP), store.put(session)) == ("", "400 InvalidToken")
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     "granted",
     [

@@ -84,7 +84,6 @@ def test_flipped_index_never_hides_or_replaces_the_version_null(flips: Flips) ->
         assert flips.apply(Flip("history_null", CELL, at, bit)) == []
 
 
-@pytest.mark.full
 def test_flipped_index_neither_serves_nor_deletes_the_bytes_of_another_object(flips: Flips) -> None:
     with opened(flips.store.data / "metadata.db") as database:
         (blob,) = database.execute(

@@ -61,7 +61,6 @@ def test_start_with_damaged_log_is_refused_and_salvage_keeps_all_objects(killed,
     assert [key for key in KEYS if killed.read("photos", key) != body(key)] == []
 
 
-@pytest.mark.full
 def test_commands_and_workers_refuse_a_damaged_log_and_keep_it(killed, tmp_path: Path) -> None:
     content = damage_log(killed.data)
     for command in ("scrub", "compact"):

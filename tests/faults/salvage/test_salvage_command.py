@@ -150,7 +150,6 @@ def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: Serve
     assert "clean" in run_command("scrub", data(new)).stdout
 
 
-@pytest.mark.full
 def test_running_server_used_directory_and_foreign_backup_are_refused(
     old: ServerProcess, new: ServerProcess
 ) -> None:

@@ -117,7 +117,6 @@ def test_snapshot_stays_hidden_without_its_row_or_its_documents(salvage, tables,
     assert salvage.snapshot(*hidden.split("@")) == OLD
 
 
-@pytest.mark.full
 def test_snapshot_does_not_go_to_a_bucket_of_another_account(salvage):
     change(salvage.database, f"UPDATE buckets SET owner = 'other' WHERE id = {SNAPSHOT}")
     salvage.run()

@@ -121,7 +121,6 @@ def test_zeroed_leaf_costs_only_its_rows_and_names_the_range(salvage: Salvage) -
     assert not salvage.unexpected()
 
 
-@pytest.mark.full
 def test_backup_fills_a_gap_without_deleted_and_replaced_objects(salvage: Salvage) -> None:
     leaves = leaves_of(salvage.database, "current")
     first, last = (place_of(salvage.database, "current", key_of(n).encode()) // PAGE + 1 for n in (270, 521))
@@ -202,7 +201,6 @@ def test_flipped_bit_in_a_key_is_undone_by_the_backup(salvage: Salvage) -> None:
     assert salvage.versions == salvage.sample.latest
 
 
-@pytest.mark.full
 def test_lost_policy_makes_the_bucket_private_and_is_not_taken_from_the_backup(salvage: Salvage) -> None:
     salvage.zero_table("bucket_documents")
     salvage.run(backup=True)
@@ -230,7 +228,6 @@ def active_keys(rows: dict[str, list[dict[str, Any]]]) -> dict[str, bool]:
     return {key["id"]: key["active"] for user in users for key in user["keys"]}
 
 
-@pytest.mark.full
 def test_users_from_the_backup_have_inactive_keys(salvage: Salvage) -> None:
     salvage.zero_table("iam")
     salvage.run(backup=True)

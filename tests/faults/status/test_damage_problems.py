@@ -109,6 +109,7 @@ def test_read_finds_damaged_object_in_the_database(server):
     assert status(server)["safe"]
 
 
+@pytest.mark.ci
 def test_scrub_finds_flipped_bit_in_a_key_and_moves_no_file(server):
     paths = [put(server, f"mmmm-{number}", size=200_000) for number in range(5)]
     assert server.stop() == 0

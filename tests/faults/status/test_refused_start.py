@@ -112,14 +112,12 @@ def test_refused_application_removes_its_store(saved, tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["objects"]
 
 
-@pytest.mark.full
 def test_refused_start_keeps_an_empty_store_that_existed(server, saved):
     assert server.start().stop() == 0
     refuse(server, saved, "plugin")
     assert server.rows("SELECT name FROM buckets") == [("configured",)]
 
 
-@pytest.mark.full
 def test_restore_replaces_only_a_stopped_store_that_no_client_has_used(server, saved):
     assert "is already in use" in server.start().run("restore", then=[saved / "backup"], status=2)
     server.s3.put_object(Bucket="configured", Key="key", Body=b"text")

@@ -165,6 +165,7 @@ def test_entities_name_users_and_groups(server: ServerProcess, admin: MinioAdmin
     assert result["policyMappings"] == [{"policy": user, "users": [user], "groups": ["team"]}]
 
 
+@pytest.mark.ci
 def test_calls_need_the_rights_of_an_administrator(server: ServerProcess, admin: MinioAdmin) -> None:
     user = new_user(server)
     admin.policy_set("readwrite", user=user.user)

@@ -49,6 +49,7 @@ def new_group(scene, *members):
     return name
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "action",
     ["iam:DeleteAccessKey", "iam:DeleteUserPolicy", "iam:DetachUserPolicy", "iam:RemoveUserFromGroup"],
@@ -70,6 +71,7 @@ def test_deny_for_parts_that_a_user_lacks_does_not_prevent_its_removal(scene):
     assert admin_error(client.user_remove, scene.user().user) == ""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("action", ["iam:DeleteGroupPolicy", "iam:DetachGroupPolicy"])
 def test_group_is_not_removed_if_its_policies_are_protected(scene, action):
     group = new_group(scene)
@@ -78,6 +80,7 @@ def test_group_is_not_removed_if_its_policies_are_protected(scene, action):
     assert action in admin_error(administrator(scene, deny(action)).group_remove, group)
 
 
+@pytest.mark.ci
 def test_chosen_access_key_cannot_be_that_of_another(scene):
     client = minio_admin(scene.url, scene.user())
     for taken in (FIRST.access_key, SECOND.access_key, "configured", scene.user().user):
@@ -87,6 +90,7 @@ def test_chosen_access_key_cannot_be_that_of_another(scene):
         assert admin_error(scene.root.user_add, taken, "secret-of-mine").startswith("403")
 
 
+@pytest.mark.ci
 def test_upload_does_not_get_the_rights_of_the_next_owner_of_its_key(scene):
     user, pair = scene.user(), {"access_key": scene.name(), "secret_key": "secret-of-key"}
     url = presigned(f"{scene.url}/lake/late", scene.service_account(user, **pair), "PUT")

@@ -59,6 +59,7 @@ def test_root_key_administers_unless_it_has_a_policy(scene):
     assert "root@service-accounts" not in json.loads(minio_admin(scene.url, full).user_list())
 
 
+@pytest.mark.ci
 def test_restricted_callers_cannot_add_or_widen_keys(scene):
     user = scene.user(allow("iam:*"))
     everything = json.loads(policy(allow("s3:*"), {"Effect": "Allow", "Action": "admin:*"}))
@@ -79,12 +80,14 @@ def test_restricted_callers_cannot_add_or_widen_keys(scene):
         assert admin_error(client.update_service_account, **wider).startswith(DENIED)
 
 
+@pytest.mark.ci
 def test_permissions_boundary_limits_own_keys(scene):
     user, boundary = scene.user(), "arn:aws:iam::aws:policy/read-only"
     scene.iam.put_user_permissions_boundary(UserName=user.user, PermissionsBoundary=boundary)
     assert admin_error(minio_admin(scene.url, user).add_service_account).startswith(DENIED)
 
 
+@pytest.mark.ci
 def test_user_cannot_see_or_remove_keys_of_others(scene):
     other, client = scene.user(), minio_admin(scene.url, scene.user())
     for key in (scene.service_account(other), scene.service_account(FIRST)):

@@ -76,6 +76,7 @@ def test_add_user_refuses_name_that_differs_only_in_case(scene):
     assert scene.read(user) == ALLOWED
 
 
+@pytest.mark.ci
 def test_disabled_user_stops_its_keys_and_enabled_user_restores_their_states(scene):
     user = scene.user()
     on, off = scene.service_account(user), scene.service_account(user)
@@ -133,6 +134,7 @@ def test_secret_keys_of_the_configuration_cannot_be_changed(scene):
         assert "configuration" in admin_error(scene.root.user_add, name, "another-secret")
 
 
+@pytest.mark.ci
 def test_disabled_group_grants_nothing_and_its_denies_hold(scene):
     member, reader, group = scene.user(), scene.user(), scene.name()
     scene.iam.delete_user_policy(UserName=reader.user, PolicyName="rights")
@@ -159,6 +161,7 @@ def test_group_with_missing_user_is_not_created(scene):
     assert group not in json.loads(scene.root.group_list())
 
 
+@pytest.mark.ci
 def test_callers_without_rights_are_refused(scene):
     user, other = scene.user(), scene.user()
     limited = scene.service_account(scene.user(allow("iam:*")), policy=json.loads(policy(allow("s3:*"))))
@@ -198,6 +201,7 @@ def test_session_reads_replies_with_its_own_secret_key(scene):
     )
 
 
+@pytest.mark.ci
 def test_user_changes_its_own_secret_only_with_its_first_key(scene):
     user = scene.user()
     by_key = minio_admin(scene.url, scene.service_account(user))

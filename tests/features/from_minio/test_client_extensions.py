@@ -288,7 +288,6 @@ def test_replica_of_minio_keeps_its_id_and_time(ask):
     assert ask("PUT", target, "", REPLICA | {"x-amz-copy-source": target}).status == 501
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     "denied", ["s3:DeleteObject", "s3:ReplicateDelete", "s3:PutObject", "s3:ReplicateObject"]
 )
@@ -304,7 +303,6 @@ def test_replica_of_minio_needs_the_rights_of_a_replica(server, ask, denied):
     assert ask("DELETE" if marker else "PUT", target, "", REPLICA | marker).status in (200, 204)
 
 
-@pytest.mark.full
 def test_holder_of_presigned_url_cannot_make_a_replica(server, ask):
     upload = {"Bucket": "replicas", "Key": "presigned"}
     upload["UploadId"] = server.s3.create_multipart_upload(**upload)["UploadId"]

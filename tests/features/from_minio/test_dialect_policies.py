@@ -230,7 +230,6 @@ def test_single_admin_actions_decide_their_own_calls(store: Store) -> None:
     assert results(store.user({"Effect": "Allow", "NotAction": "iam:*", "Resource": "*"})) == ["403"] * 3
 
 
-@pytest.mark.full
 def test_single_admin_actions_do_not_change_the_keys_of_the_root_user(store: Store) -> None:
     key = store.user(allow("s3:*", "*"), by="service account").access_key
     actions = (

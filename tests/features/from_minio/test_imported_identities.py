@@ -348,7 +348,6 @@ def test_server_that_started_without_key_file_uses_the_one_of_the_import(tmp_pat
         server.kill()
 
 
-@pytest.mark.full
 def test_unreadable_group_with_a_deny_disables_all_users(tmp_path):
     volume = PlainVolume(tmp_path / "volume")
     volume.user("app")

@@ -251,6 +251,7 @@ def test_notifications_without_their_target_fail_the_import(volume, tmp_path):
     assert "not the ARN of a notification target" in findings["events"]
 
 
+@pytest.mark.ci
 def test_lifecycle_rules_are_not_set_without_the_versioning_of_the_source(tmp_path):
     with aws.minio(tmp_path / "minio") as minio, closing(Clients(urlsplit(minio.url).port)) as s3:
         s3.ask("PUT", "/photos")

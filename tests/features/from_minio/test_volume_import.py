@@ -330,6 +330,7 @@ def test_options_select_rename_and_replace(volume, server):
         assert b"arn:aws:s3:::other/public/*" in s3.ask("GET", "/other?policy").body
 
 
+@pytest.mark.ci
 def test_bucket_whose_rules_would_act_on_the_import_is_postponed(volume, server):
     arguments = (volume.path, "--bucket", "plain")
     run_import(server, *arguments)

@@ -115,7 +115,6 @@ def test_retention_and_legal_hold_lock_objects(server, s3, batch):
     assert "ObjectLockMode" not in s3.head_object(**at)
 
 
-@pytest.mark.full
 def test_delete_needs_a_confirmation(server, s3, batch, type_in):
     bucket = server.bucket("a", "b")
     s3.put_object(Bucket=bucket, Key="c", Tagging="old=yes")

@@ -75,8 +75,14 @@ def add_tasks(server, job, query, body, account=FIRST):
         connection.close()
 
 
-@pytest.mark.full
-@pytest.mark.parametrize(("encoding", "end"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
+@pytest.mark.parametrize(
+    ("encoding", "end"),
+    [
+        pytest.param("utf-8", "\n", marks=pytest.mark.full),
+        ("utf-8-sig", "\r\n"),
+        pytest.param("utf-16", "\r\n", marks=pytest.mark.full),
+    ],
+)
 def test_delete_with_keys_deletes_exactly_the_literal_keys(
     server, batch, tmp_path, monkeypatch, encoding, end
 ):

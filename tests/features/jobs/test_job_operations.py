@@ -89,7 +89,6 @@ def test_acl_is_set_by_name_or_by_grants(server, s3):
         ] == permissions
 
 
-@pytest.mark.full
 def test_retention_and_legal_hold_are_set_and_a_retention_is_removed_only_with_bypass(server, s3):
     bucket = server.bucket("a", ObjectLockEnabledForBucket=True)
     until = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)

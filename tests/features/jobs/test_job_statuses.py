@@ -190,7 +190,6 @@ def user(server, iam):
     return user
 
 
-@pytest.mark.full
 def test_job_has_exactly_the_rights_of_its_creator(server, user):
     bucket = server.bucket("mine/a", "theirs/a")
     manifest = server.jobs.manifest([(bucket, "mine/a"), (bucket, "theirs/a")])
@@ -227,7 +226,6 @@ CHANGES = {
 }
 
 
-@pytest.mark.full
 def test_only_the_creator_and_administrators_change_a_job(server, user):
     (creator, _), (other, _) = user(("*", "*")), user(("*", "*"))
     administrator, _ = user(("*", "*"), ("bleepstore:*", "*"))
@@ -260,7 +258,6 @@ def test_new_user_with_the_name_of_the_creator_gets_neither_its_job_nor_its_toke
         suspended(server, objects, control=control, ClientRequestToken="twice")
 
 
-@pytest.mark.full
 def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirmed_it(server):
     bucket = server.bucket("a")
     run("batch", "delete", f"s3://{bucket}", "--dry-run", "--endpoint", server.url)

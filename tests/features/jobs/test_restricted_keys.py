@@ -39,7 +39,6 @@ def suspended_job(server, bucket, keys):
     return {"AccountId": ACCOUNT, "JobId": job}
 
 
-@pytest.mark.full
 def test_restricted_key_changes_only_the_jobs_that_it_created(server, new_key):
     bucket, permanent = server.bucket("a"), new_key()
     restricted = new_key(PolicyDocument=S3), new_key(Expiration="2099-01-01T00:00:00Z")

@@ -190,7 +190,6 @@ def test_tag_rule_needs_all_tags_also_if_they_are_added_later(server, s3, source
     assert server.read(copy, "k", VersionId=early) == b"early"
 
 
-@pytest.mark.full
 def test_tags_acl_retention_and_legal_hold_follow_their_changes(server, s3):
     """Wire trap 178."""
     source, copy = (versioned_bucket(s3, ObjectLockEnabledForBucket=True) for _ in range(2))
@@ -266,7 +265,6 @@ def test_change_of_a_replica_goes_back_only_with_replica_modifications(
     assert (queued(server, source), status(s3, copy, "a")) == ([], "REPLICA")
 
 
-@pytest.mark.full
 def test_encrypted_objects_stay_encrypted_and_kms_needs_its_criteria(server, s3, source, copy):
     """Wire trap 182."""
     plain = versioned_bucket(s3)

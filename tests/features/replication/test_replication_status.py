@@ -130,7 +130,6 @@ def test_versions_for_a_refusing_target_are_failed_and_shown_without_secret(sour
     assert WRONG.secret_key not in everything
 
 
-@pytest.mark.full
 def test_failed_version_is_shown_with_its_key_to_callers_who_may_list_it(source, bucket):
     put_rules(source.s3, bucket, rule(versioned_bucket(source.s3)))
     put(source, bucket, "private", **MODES["customer"])

@@ -154,7 +154,6 @@ def test_no_request_reaches_a_snapshot_by_its_hidden_name(server, bucket):
     assert not [one for one in server.s3.list_buckets()["Buckets"] if "@" in one["Name"]]
 
 
-@pytest.mark.full
 def test_no_job_reaches_a_snapshot_by_its_hidden_name(server, bucket):
     manifest = server.jobs.manifest(f"{bucket}@monday,old\n".encode())
     described = server.jobs.wait(server.jobs.create(TAGGING, manifest))

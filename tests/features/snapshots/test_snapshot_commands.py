@@ -2,7 +2,6 @@
 
 import json
 
-import pytest
 from bleepstore.terminal import format_time
 
 from tests.access.iam.guarded_scene import admin_call
@@ -38,7 +37,6 @@ def test_commands_take_list_fork_and_remove_a_snapshot(server):
     assert (snapshot_names(server, bucket), server.keys(trial)) == ([], ["a", "bc"])
 
 
-@pytest.mark.full
 def test_commands_refuse_an_empty_snapshot_name_and_an_unconfirmed_removal(server):
     bucket = server.bucket()
     assert "has no snapshots" in command(server, "snapshot", "list", bucket)

@@ -77,7 +77,6 @@ def test_rows_below_excluded_names_are_hidden_and_kept(server):
     assert server.keys("docs") == sorted([*HIDDEN, *SHOWN[:-1]])
 
 
-@pytest.mark.full
 def test_lifecycle_skips_hidden_rows_and_delete_bucket_waits_for_their_files(server):
     server.settings = {**server.settings, "lifecycle": {"day": "1s"}}
     s3, folder = exclude(server, "old").s3, share_of(server) / "docs"

@@ -111,7 +111,6 @@ def test_renamed_file_waits_but_removed_file_does_not_wait_for_a_log(place):
     (place.path / "log").unlink()
 
 
-@pytest.mark.full
 def test_rows_wait_while_the_adoption_fails(place):
     busy = write(place.server.directory / "busy")
     (place.path / "m").rename(place.path / "z")

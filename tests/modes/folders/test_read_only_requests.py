@@ -80,7 +80,6 @@ def test_console_is_told_that_files_cannot_be_changed(server):
     assert "s3:PutBucketPolicy" in rights["actions"]
 
 
-@pytest.mark.full
 def test_configurations_that_would_write_or_delete_are_refused(server):
     s3, report = server.s3, {"Enabled": True, "Bucket": arn("data"), "Format": "Report_CSV_20180820"}
     for request in (

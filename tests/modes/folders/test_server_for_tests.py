@@ -36,7 +36,6 @@ def test_settings_cannot_make_folder_writable(tmp_path: Path) -> None:
         Server({"storage": {"backend": "aws"}}, files=tmp_path)
 
 
-@pytest.mark.full
 def test_folder_in_settings_is_read_only(tmp_path: Path) -> None:
     kept = write(tmp_path / "lake/a.csv")
     with Server({"storage": {"backend": "files", "files": {"path": tmp_path}}}) as server:

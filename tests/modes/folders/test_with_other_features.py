@@ -106,6 +106,7 @@ def test_files_count_for_quota_and_are_never_refused(server, folder):
     assert not (folder / "more").exists()
 
 
+@pytest.mark.ci
 def test_lifecycle_rule_deletes_only_old_files(server, folder):
     for name in ("old", "rewritten"):
         os.utime(write(folder / name), (0, 0))

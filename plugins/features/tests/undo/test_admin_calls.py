@@ -179,7 +179,6 @@ async def test_caller_without_rights_for_a_change_through_s3_does_not_get_it_by_
     assert await client.s3("GET", "/lake/must-not") == "x"
 
 
-@pytest.mark.full
 async def test_public_object_does_not_return_if_the_bucket_blocks_public_acls(client: Client) -> None:
     for key in ("public", "private"):
         await client.s3("PUT", f"/lake/{key}", "old")
