@@ -20,6 +20,7 @@ from bleepstore_backend_local.backup.target.upkeep import after_run
 
 from tests.faults.backups.saved_store import SavedStore
 from tests.support.server import ServerProcess
+from tests.support.stored_snapshots import OpenStore, on_store
 
 HOUR = DAY // 24
 
@@ -90,9 +91,11 @@ class AgingStore(SavedStore):
             server.stop()
 
     def delete(self, *names: str) -> None:
-        with self.served() as server:
-            for bucket, _, key in (name.partition("/") for name in names):
-                server.s3.delete_object(Bucket=bucket, Key=key)
+        async def delete_all(store: OpenStore) -> None:
+            for name in names:
+                await store.delete(*name.split("/", 1))
+
+        on_store(self.data, delete_all)
 
     def files(self, folder: str = "") -> list[Path]:
         """Files of the target, without those of its backend."""

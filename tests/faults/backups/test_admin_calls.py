@@ -77,7 +77,6 @@ def test_requested_backup_waits_for_a_run_in_progress(tmp_path):
         assert ended(server, "run")["state"] == "done"
 
 
-@pytest.mark.full
 def test_replies_fit_the_schema_and_nothing_is_replaced_without_overwrite(tmp_path):
     with backing_up(SavedStore(tmp_path), "1h") as server:
         wait_for_backup(server)

@@ -25,7 +25,7 @@ def store(tmp_path):
     return store
 
 
-@pytest.mark.parametrize("kind", [pytest.param("folder", marks=pytest.mark.full), "url"])
+@pytest.mark.parametrize("kind", ["folder", "url"])
 def test_restored_server_finishes_the_copies_exactly(store, tmp_path, kind):
     async def begin(opened):
         await opened.copy("photos", "running", rows=1)
@@ -49,7 +49,6 @@ def test_restored_server_finishes_the_copies_exactly(store, tmp_path, kind):
         assert on_store(server.data, lambda opened, name=name: opened.read(name)) == OLD
 
 
-@pytest.mark.full
 def test_snapshots_neither_hide_a_loss_nor_look_like_one(store, tmp_path):
     async def take_many(opened):
         for number in range(20):
@@ -77,7 +76,6 @@ def test_snapshots_neither_hide_a_loss_nor_look_like_one(store, tmp_path):
     assert keeps_earlier_state(drop_rest)  # only they had the deleted object
 
 
-@pytest.mark.full
 def test_missing_file_of_a_snapshot_is_named_and_restored(store, tmp_path):
     def remove_files(folder):
         for path in folder.glob("objects/blobs/*/*"):

@@ -31,6 +31,7 @@ def notes(store):
     return {row["number"]: row["notes"] for row in store.json("backups")["backups"]}
 
 
+@pytest.mark.full
 def test_commands_need_only_url_and_key_and_create_nothing(aging):
     aging.back_up()
     aging.later(1)
@@ -99,7 +100,6 @@ def test_check_names_bad_files_with_their_objects_and_the_next_run_sends_them(ag
     assert aging.saved(1) == FILES | {"photos/second": blob_of(2)}
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("folder", "at"), [("bases", -1), ("points", -1), ("points", 0), ("points", 60)])
 def test_check_names_a_changed_base_or_point_and_the_next_run_replaces_it(aging, folder, at):
     aging.back_up()
@@ -111,7 +111,6 @@ def test_check_names_a_changed_base_or_point_and_the_next_run_replaces_it(aging,
     assert aging.saved(2) == FILES
 
 
-@pytest.mark.full
 def test_check_says_whether_the_keys_fit(aging):
     root = key_file(aging.folder / "root.key")
     server = ServerProcess(aging.folder, settings={"encryption": {"root_key_file": str(root)}}).start()

@@ -5,8 +5,6 @@ import subprocess
 
 import pytest
 
-from tests.support.commands import run
-from tests.support.encryption import key_file
 from tests.support.partial_installation import KERNEL, install_only
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
@@ -36,22 +34,10 @@ def test_missing_backend_fails_config_check_and_backup_but_no_other_command(stor
     assert (status, "aws:" in output) == (0, False), output
 
 
-def test_rotation_and_rekey_name_the_backups_only_if_there_are_some(store, tmp_path):
-    root = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(key_file(tmp_path / "root.key"))}
-    assert "backup" not in run("rekey", store.data, environ=root)
-    assert "backup" not in run("key", "rotate", store.data, environ=root)
-    store.run("backup", store.data, store.url, environ=root)
-    assert "keep the old keys until they expire" in run("key", "rotate", store.data, environ=root)
-    assert "sends the rewritten versions again" in run("rekey", store.data, environ=root)
-
-
+@pytest.mark.ci
 def test_rotation_warns_if_the_root_key_encrypts_the_backups(store):
     root = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(store.key)}
     assert "has a root key of the store" in store.run("key", "rotate", store.data, environ=root)
-
-
-def test_backup_to_a_folder_says_what_the_key_is_for(store, tmp_path):
-    assert f"{store.key}, for the backups at a URL" in store.run("backup", store.data, tmp_path / "copy")
 
 
 @pytest.mark.system

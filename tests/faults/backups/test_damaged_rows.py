@@ -40,7 +40,7 @@ def salvage_as_printed(output, new):
     [
         ("folder", LATER),
         ("url", LATER),
-        pytest.param("url", {}, marks=pytest.mark.full, id="url-unchanged"),
+        pytest.param("url", {}, id="url-unchanged"),
     ],
 )
 def test_damaged_row_fails_the_backup_and_the_printed_salvage_mends_it(store, tmp_path, kind, later):
@@ -58,7 +58,6 @@ def test_damaged_row_fails_the_backup_and_the_printed_salvage_mends_it(store, tm
     assert store.objects(tmp_path / "new") == FILES | later
 
 
-@pytest.mark.full
 def test_failing_backups_expire_no_intact_one(aging):
     aging.back_up()
     aging.put(LATER)
@@ -72,7 +71,6 @@ def test_failing_backups_expire_no_intact_one(aging):
     assert files_in(aging.target) == before
 
 
-@pytest.mark.full
 def test_scheduled_backup_of_a_damaged_row_fails_and_status_says_so(store):
     store.back_up()
     store.put(LATER)
@@ -85,7 +83,6 @@ def test_scheduled_backup_of_a_damaged_row_fails_and_status_says_so(store):
     assert store.objects(store.restore()) == FILES
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("kind", ["folder", "url"])
 def test_damaged_row_of_a_served_folder_fails_the_backup(store, tmp_path, kind):
     (served := tmp_path / "served").mkdir()
@@ -103,7 +100,6 @@ def test_damaged_row_of_a_served_folder_fails_the_backup(store, tmp_path, kind):
     assert "bleepstore salvage" in server.run("backup", then=words, status=2)
 
 
-@pytest.mark.full
 @pytest.mark.system
 def test_damaged_row_of_a_node_fails_its_backup(store, tmp_path):
     words = (store.url, "--key-file", store.key)
@@ -120,7 +116,6 @@ def test_damaged_row_of_a_node_fails_its_backup(store, tmp_path):
     assert store.objects(store.restore()) == {"photos/large": b"text", "photos/later": b"text"}
 
 
-@pytest.mark.full
 def test_damaged_row_in_a_folder_is_noticed_by_its_readers(store, tmp_path):
     run("backup", store.data, folder := tmp_path / "backup")
     damage(folder)
@@ -147,9 +142,7 @@ def test_damaged_row_that_an_older_release_has_saved_is_noticed_by_its_readers(s
     assert store.objects(tmp_path / "new") == FILES
 
 
-@pytest.mark.parametrize(
-    "words", [("folder",), *(pytest.param(w, marks=pytest.mark.full) for w in [("url",), ("url", "--trial")])]
-)
+@pytest.mark.parametrize("words", [("folder",), ("url",), ("url", "--trial")])
 def test_restored_store_keeps_its_checksums(store, tmp_path, words):
     server = ServerProcess(store.folder)
     try:

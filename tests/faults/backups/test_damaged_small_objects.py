@@ -31,7 +31,6 @@ def level(data):
     return sql(data, "SELECT feature_level FROM state")[0][0]
 
 
-@pytest.mark.ci
 def test_restore_names_the_last_intact_backup_and_its_command_mends_the_object(aging):
     aging.back_up()
     aging.later(1)
@@ -49,7 +48,6 @@ def test_restore_names_the_last_intact_backup_and_its_command_mends_the_object(a
     assert aging.objects(new).items() >= FILES.items()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("how", [BYTES, "UPDATE inline SET crc = crc + 1", "DELETE FROM inline"])
 @pytest.mark.parametrize("kind", ["url", "folder"])
 def test_missing_mends_each_kind_of_damage_and_names_the_rest(aging, kind, how):
@@ -65,7 +63,6 @@ def test_missing_mends_each_kind_of_damage_and_names_the_rest(aging, kind, how):
     assert (aging.folder / "out/photos/small").read_bytes() == FILES["photos/small"]
 
 
-@pytest.mark.full
 def test_missing_refuses_bytes_with_another_checksum(aging):
     aging.run("backup", aging.data, plain := aging.folder / "plain")
     damage(plain, how="UPDATE inline SET data = x'', crc = 0")
@@ -74,7 +71,6 @@ def test_missing_refuses_bytes_with_another_checksum(aging):
     assert level(aging.data) < 20
 
 
-@pytest.mark.full
 def test_earlier_state_of_a_folder_mends_what_its_restore_names(aging):
     plain, new = aging.folder / "plain backup", aging.folder / "new"
     aging.run("backup", aging.data, plain)
@@ -106,7 +102,6 @@ def test_remedy_of_a_restored_server_names_its_backup_after_a_failed_read(aging,
         server.kill()
 
 
-@pytest.mark.full
 def test_printed_remedy_mends_shared_locked_and_encrypted_objects_while_the_server_runs(tmp_path):
     store, root = SavedStore(tmp_path), key_file(tmp_path / "root.key")
     server = encrypting_server(tmp_path, encryption={"root_key_file": str(root)}).start()

@@ -17,7 +17,7 @@ from tests.faults.backups.target_kinds import BUCKET, started
 from tests.support.emulators import faulty_http, gcp_stub
 from tests.support.encryption import MIB, content
 
-pytestmark = [pytest.mark.full, pytest.mark.anyio]
+pytestmark = pytest.mark.anyio
 OURS, THEIRS = content(3 * MIB + 1), content(3 * MIB + 2)
 
 
@@ -68,6 +68,7 @@ async def read(files):
     return b"".join([piece async for piece in files.read("blobs/a")])
 
 
+@pytest.mark.full
 async def test_large_file_is_sent_once_and_nothing_is_copied_or_deleted(cloud, files):
     assert await write(files, OURS)
     requests = [request for request in cloud[0].seen if request.method not in ("GET", "HEAD")]
@@ -80,7 +81,6 @@ async def test_large_file_is_sent_once_and_nothing_is_copied_or_deleted(cloud, f
     assert await read(files) == OURS
 
 
-@pytest.mark.ci
 async def test_existing_file_stays_unless_it_is_replaced(files):
     await write(files, THEIRS)
     assert not await write(files, OURS)
@@ -121,6 +121,7 @@ async def test_lost_response_to_the_last_request_is_no_failure(cloud, files):
     assert await read(files) == OURS
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [195 << 30, 196 << 30, 5 << 40, 50_000 << 30])
 async def test_blocks_and_parts_are_as_small_as_their_number_allows(size, monkeypatch):
     monkeypatch.setenv("AZURE_STORAGE_SAS_TOKEN", "sig=unused")
@@ -132,6 +133,7 @@ async def test_blocks_and_parts_are_as_small_as_their_number_allows(size, monkey
     assert size <= part_size(8 * MIB, size, 1) * MAX_PARTS
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("settings", [{}, {"timeout": 300}])
 async def test_retries_of_google_outlast_its_timeout(settings):
     section = GcpBackupSettings(bucket="b", **settings)

@@ -71,7 +71,7 @@ def test_server_is_restored_from_url_credentials_and_key_and_the_target_shows_no
         new.kill()
 
 
-@pytest.mark.parametrize("service", kinds("folder", "minio"), indirect=True)
+@pytest.mark.parametrize("service", kinds("folder", "minio", ci=("folder",)), indirect=True)
 def test_time_before_the_deletion_of_all_objects_brings_them_back(service, store):
     with backing_up(service.receive(store), environ=store.environ) as server:
         wait_for_backup(server)

@@ -13,8 +13,6 @@ from tests.faults.backups.saved_store import FILES
 from tests.faults.backups.served_backups import ServedBackups
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
@@ -28,7 +26,6 @@ def served(server, tmp_path):
     return ServedBackups(server, tmp_path)
 
 
-@pytest.mark.ci
 def test_deleted_file_is_found_and_is_back_after_one_command(served, monkeypatch):
     monkeypatch.setattr(tempfile, "tempdir", str(temporary := served.folder / "tmp"))
     temporary.mkdir()
@@ -58,6 +55,7 @@ def test_deleted_file_is_found_and_is_back_after_one_command(served, monkeypatch
     assert not [*temporary.iterdir()]
 
 
+@pytest.mark.full
 def test_find_lists_each_state_once_and_reads_each_base_once(served, monkeypatch):
     served.put({f"filler/{number}": blob_of(number)[:60_000] for number in range(12)})
     for number in range(1, 7):
@@ -138,7 +136,6 @@ def older_backups(output):
     return {int(number): (int(further), int(different)) for further, different, number in notes}
 
 
-@pytest.mark.ci
 def test_overwrite_uses_the_newest_backup_and_names_older_ones(served):
     served.put({"d/a": b"a1", "d/b": b"b1", "d/scratch": b"scratch"})
     served.back_up()
@@ -157,7 +154,7 @@ def test_overwrite_uses_the_newest_backup_and_names_older_ones(served):
     assert re.search("newer backup 2 .* --number 2", note["message"])
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_overwrite_with_the_number_of_the_newest_state_names_older_backups(served):
     for content in (b"1", b"2", b"3"):
         served.put({"d/a": content})
@@ -168,7 +165,7 @@ def test_overwrite_with_the_number_of_the_newest_state_names_older_backups(serve
     assert not older_backups(served.get("d/", "--overwrite", "--number", 2))
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize(("old", "new"), [("rep", "rep/x"), ("rep/x", "rep")])
 def test_overwrite_names_the_backup_from_before_a_change_between_key_and_folder(served, old, new):
     served.put({old: b"old", "rep.txt": b"similar"})
@@ -180,7 +177,6 @@ def test_overwrite_names_the_backup_from_before_a_change_between_key_and_folder(
     assert not older_backups(served.get("rep/", "--overwrite"))
 
 
-@pytest.mark.ci
 def test_undo_is_not_advised_for_a_key_that_exists(served):
     served.s3.put_bucket_versioning(Bucket=served.bucket, VersioningConfiguration={"Status": "Enabled"})
     served.put({"tax": b"old"})
@@ -189,6 +185,7 @@ def test_undo_is_not_advised_for_a_key_that_exists(served):
     assert "bleepstore undo" not in served.get("tax", "--to", f"s3://{served.bucket}/copy/")
 
 
+@pytest.mark.full
 def test_overwrite_names_the_backup_before_a_mass_delete_among_many(served, monkeypatch):
     monkeypatch.setattr("bleepstore_backend_local.backup.target.retrieval.older_points.MAX_NAMED", 1)
     served.put({"d/a": b"a", "d/b": b"b"})
@@ -236,6 +233,7 @@ def test_unreadable_backup_is_never_skipped_silently(served):
     served.get("a", "--number", 1)
 
 
+@pytest.mark.full
 def test_damaged_copy_is_named_with_the_backup_of_an_earlier_state(served):
     served.put({"a": b"old"})
     served.back_up()
@@ -277,6 +275,7 @@ def test_older_version_and_snapshot_are_named_first_and_get_adds_a_version(serve
     assert (len(versions["Versions"]), len(versions["DeleteMarkers"])) == (2, 1)
 
 
+@pytest.mark.full
 def test_arguments_are_told_apart_by_their_form(aging):
     aging.back_up()
     for words in (("s3://photos/s",), ("photos/s", aging.url), (aging.data, "s3://photos/s", aging.url)):
@@ -287,6 +286,7 @@ def test_arguments_are_told_apart_by_their_form(aging):
     assert "there is no store" in aging.run("backups", "get", "s3://photos/small", status=2)
 
 
+@pytest.mark.full
 def test_plain_folder_is_refused_with_commands_that_do_the_job(aging):
     aging.run("backup", aging.data, folder := aging.folder / "plain")
     aging.delete("photos/small")

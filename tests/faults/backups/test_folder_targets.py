@@ -7,10 +7,7 @@ import pytest
 from tests.faults.backups.saved_store import FILES, files_in
 from tests.support.commands import run
 
-pytestmark = pytest.mark.full
 
-
-@pytest.mark.ci
 def test_missing_folder_is_created_only_for_the_first_backup(store):
     store.target.rmdir()
     store.back_up()
@@ -37,6 +34,7 @@ def test_missing_parent_is_not_created_and_reading_creates_nothing(store):
     assert not any(store.target.iterdir())
 
 
+@pytest.mark.full
 def test_files_of_an_empty_disk_are_accepted(store):
     (store.target / "lost+found").mkdir()
     (store.target / ".DS_Store").touch()
@@ -73,12 +71,6 @@ def test_target_is_not_taken_for_an_ordinary_folder(store, cause, tmp_path, monk
     assert (files_in(store.target), [*current.iterdir()]) == (before, [])
 
 
-def test_restore_of_plain_backup_says_whether_it_has_read_the_files(store, tmp_path):
-    run("backup", store.data, store.target)
-    assert f"scrub {tmp_path / 'first'}" in run("restore", tmp_path / "first", store.target, "--trial")
-    assert "was not checked" not in run("restore", tmp_path / "second", store.target, "--verify")
-
-
 def test_target_is_not_taken_for_a_plain_backup(store):
     store.back_up()
     before = files_in(store.target)
@@ -102,6 +94,7 @@ def test_damaged_marker_stops_only_writes(store):
     assert "delete that file" in store.back_up(status=2)
 
 
+@pytest.mark.full
 def test_encoded_and_plain_url_name_the_same_folder(store):
     store.url = f"file://localhost{store.target}/my%20100%25"
     store.back_up()

@@ -15,8 +15,6 @@ from tests.faults.backups.saved_store import SavedStore
 from tests.support.accounts import Account
 from tests.support.encryption import encrypting_server, mode_of, to_read
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def frozen(tmp_path):
@@ -28,7 +26,7 @@ def frozen(tmp_path):
     return SavedStore(tmp_path)
 
 
-@pytest.mark.parametrize("number", [pytest.param(1, marks=pytest.mark.full), 2])
+@pytest.mark.parametrize("number", [1, 2])
 def test_backup_is_restored_with_versions_locks_users_and_keys(frozen, number):
     expected = json.loads((frozen.folder / "expected.json").read_text())
     root_key = {"root_key_file": str(frozen.folder / "new" / "data.root.key")}

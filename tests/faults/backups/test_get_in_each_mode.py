@@ -51,6 +51,7 @@ def test_target_can_be_a_bucket(service, store):
     assert store.objects(store.data) == FILES | {"photos/again": FILES["photos/large"]}
 
 
+@pytest.mark.ci
 def test_get_sends_an_event_and_works_after_the_root_key_was_replaced(server, tmp_path, webhook):  # noqa: F811
     root_key = key_file(tmp_path / "root.key")
     server.settings = {**server.settings, "encryption": {"root_key_file": str(root_key)}}
@@ -65,6 +66,7 @@ def test_get_sends_an_event_and_works_after_the_root_key_was_replaced(server, tm
     wait_for(lambda: webhook.keys(served.bucket) == ["a"])
 
 
+@pytest.mark.ci
 def test_stopped_store_gets_a_file_of_another_history(aging):
     aging.back_up()
     aging.put({"photos/later": b"later"})
@@ -76,6 +78,7 @@ def test_stopped_store_gets_a_file_of_another_history(aging):
     assert aging.objects(restored) == FILES | {"photos/later": b"later"}
 
 
+@pytest.mark.ci
 def test_find_leaves_the_files_of_a_crashed_server_alone(server, tmp_path):
     served = lost_object(server.start(), tmp_path)
     server.kill()

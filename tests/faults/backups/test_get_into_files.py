@@ -15,8 +15,6 @@ from tests.support.encryption import key_file
 
 # ruff: noqa: F811 - the imported fixtures
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def here(tmp_path, monkeypatch):
@@ -139,7 +137,6 @@ def test_links_stores_and_backups_are_not_written(aging, here):
     assert not contents(here)
 
 
-@pytest.mark.full
 def test_encrypted_objects_need_only_the_url_and_the_key_of_the_backups(served, here):
     served.put({"plain": b"small"})
     served.put({"kms": blob_of(2)}, ServerSideEncryption="aws:kms", SSEKMSKeyId="alias/payroll")
@@ -151,7 +148,6 @@ def test_encrypted_objects_need_only_the_url_and_the_key_of_the_backups(served, 
     assert f"sse-c {served.bucket}/customer" in served.get("", "--to", "./", status=1)
 
 
-@pytest.mark.full
 def test_damaged_object_of_a_lost_store_comes_from_an_earlier_backup(aging, here):
     database = aging.data / "metadata.db"
     aging.back_up()

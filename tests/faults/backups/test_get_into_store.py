@@ -12,8 +12,6 @@ from tests.support.accounts import SECOND
 from tests.support.encryption import key_file
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
@@ -41,7 +39,6 @@ def before_commit(monkeypatch, action):
     monkeypatch.setattr(CheckedBody, "aclose", lambda body: (action(), close(body))[1])
 
 
-@pytest.mark.ci
 def test_get_refuses_another_owner_and_replaces_no_write_of_the_same_moment(served, monkeypatch):
     other, foreign = served.server.client(account=SECOND), f"{served.bucket}-foreign"
     other.create_bucket(Bucket=foreign)
@@ -127,6 +124,7 @@ def test_multipart_object_keeps_its_etag_and_annotations(served):
     assert s3.get_object_annotation(**named, AnnotationName="note")["AnnotationPayload"].read() == b"text"
 
 
+@pytest.mark.full
 def test_quota_refuses_an_object(served):
     served.put({"a": b"a", "b": b"b"})
     lose(served, "a", "b")

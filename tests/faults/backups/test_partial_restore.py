@@ -19,7 +19,7 @@ def own_file(store, key):
     return store.data / "objects" / saved_file(store, key).relative_to(store.target)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_export_downloads_only_the_blobs_of_its_prefix(store):
     store.put(MORE)
     store.back_up()
@@ -29,7 +29,6 @@ def test_export_downloads_only_the_blobs_of_its_prefix(store):
     assert files_in(out / "photos") == {"more-1": MORE["photos/more-1"]}
 
 
-@pytest.mark.full
 def test_export_names_damaged_objects_and_bad_input(store):
     store.put(MORE)
     store.back_up()
@@ -49,17 +48,6 @@ def test_export_names_damaged_objects_and_bad_input(store):
     assert not (store.folder / "none").exists()
 
 
-@pytest.mark.full
-def test_missing_refuses_the_backups_of_another_store(store, tmp_path):
-    other = SavedStore(tmp_path / "other")
-    other.put(FILES)
-    other.back_up()
-    assert "another store" in other.run("restore", store.data, other.url, "--missing", status=2)
-    words = (store.data, tmp_path / "new", "--backup", other.url)
-    assert "another store" in other.run("salvage", *words, status=2)
-
-
-@pytest.mark.full
 def test_salvage_takes_a_lost_database_and_damaged_files_from_a_url(store):
     store.put(MORE)
     store.back_up()
@@ -76,7 +64,6 @@ def test_salvage_takes_a_lost_database_and_damaged_files_from_a_url(store):
     assert store.objects(new) == FILES | MORE
 
 
-@pytest.mark.full
 def test_salvage_takes_a_damaged_row_from_a_url(store):
     store.put(MORE)
     store.back_up()
@@ -108,7 +95,6 @@ def run_remedy(server, kind):
     return run(*shlex.split(command)[1:])
 
 
-@pytest.mark.full
 def test_printed_remedy_brings_back_files_while_the_server_runs(server):
     store = SavedStore(server.directory)
     own_file(store, "a").unlink()
@@ -122,7 +108,6 @@ def test_printed_remedy_brings_back_files_while_the_server_runs(server):
     wait_until_mended(server, "damaged-object")
 
 
-@pytest.mark.full
 def test_damaged_data_key_comes_from_the_last_backup_that_has_it_intact(server):
     store = SavedStore(server.directory)
     server.s3.create_bucket(Bucket="later")

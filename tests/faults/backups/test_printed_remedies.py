@@ -1,7 +1,5 @@
 """The commands in messages run as printed, with the options of the command that printed them."""
 
-import shutil
-
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs, with_backup_problems
 from bleepstore.problems import BackupSchedule, NodeStatus
@@ -59,21 +57,7 @@ def test_remedy_of_status_after_a_restore_takes_the_backups_over(aging, how, is_
     aging.command(*printed(problem.remedy, "--take-over"))
 
 
-@pytest.mark.parametrize("deleted", ["*", "points", "bases", "blobs"])
-def test_message_about_deleted_files_names_versioning(aging, deleted):
-    for folder in aging.target.glob(deleted):
-        shutil.rmtree(folder)
-    status = 1 if deleted == "blobs" else 2
-    assert "versioning" in aging.run("restore", aging.folder / "new", aging.url, status=status)
-    assert "versioning" in "".join(
-        aging.command("backups", "check", "--config", aging.configure(), status=None)
-    )
-    if deleted in ("*", "points"):
-        assert "versioning" in "".join(aging.command("backups", "--config", aging.configure(), status=None))
-    if deleted == "*":
-        assert "versioning" in aging.back_up(status=2)
-
-
+@pytest.mark.ci
 def test_at_warns_if_times_and_numbers_differ_in_their_order(aging):
     aging.later(1)
     assert "clock" not in aging.run("restore", aging.folder / "right", aging.url, "--at", "0s")

@@ -53,7 +53,6 @@ def assert_stopped(output, cause="HTTP 403"):
     )
 
 
-@pytest.mark.ci
 def test_refused_restore_stops_and_continues_with_the_other_files(aging, reads):
     new, reads.refused = aging.folder / "new", saved_file(aging, "more-1").name
     assert_stopped(aging.run("restore", new, aging.url, status=2))
@@ -64,7 +63,6 @@ def test_refused_restore_stops_and_continues_with_the_other_files(aging, reads):
     assert (aging.objects(new), Problems(new).recorded()) == (FILES | MORE, [])
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("refused", ["blobs/", "bases/", "points/"])
 @pytest.mark.parametrize("command", ["restore", "missing", "export", "check", "salvage"])
 def test_each_command_stops_at_a_lasting_refusal_and_outlasts_a_short_one(
@@ -102,7 +100,6 @@ def test_continued_salvage_keeps_its_downloads(aging, reads):
     assert not (aging.folder / "new/downloaded-backup").exists()
 
 
-@pytest.mark.full
 def test_broken_download_continues_behind_the_received_bytes(aging, monkeypatch):
     aging.put(large := {"photos/huge": os.urandom(3 << 20)})
     aging.back_up()
@@ -129,7 +126,6 @@ def test_broken_download_continues_behind_the_received_bytes(aging, monkeypatch)
     assert starts[0] == 0 < starts[1] < starts[2]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("number", [errno.EIO, errno.EACCES])
 def test_unreadable_file_of_a_plain_folder_is_not_damage(aging, monkeypatch, number):
     plain, new = aging.folder / "plain", aging.folder / "new"
@@ -154,7 +150,6 @@ def test_unreadable_file_of_a_plain_folder_is_not_damage(aging, monkeypatch, num
     assert aging.objects(new) == FILES
 
 
-@pytest.mark.full
 def test_plain_folder_that_is_unmounted_during_a_restore_is_not_damage(aging, monkeypatch):
     aging.run("backup", aging.data, plain := aging.folder / "plain")
     run = blobs.BlobCopy.run

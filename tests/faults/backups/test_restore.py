@@ -22,7 +22,9 @@ LocalStaged._publish = lambda *_: os._exit(9)
 """
 BEFORE_BLOBS = """
 import os
+from bleepstore_backend_local.backup import read_retries
 from bleepstore_backend_local.backup.target.downloading import PointCopy
+read_retries.RETRY_TIME = 0.1
 run = PointCopy.run
 async def changed(self):
     {action}
@@ -37,7 +39,6 @@ def restore(store, *words, prelude=""):
     return new, run_command("restore", new, store.url, "--key-file", store.key, *words, prelude=prelude)
 
 
-@pytest.mark.ci
 def test_restore_reads_each_file_once_and_writes_nothing_to_the_target(store):
     store.put(MORE)
     store.back_up()
@@ -52,7 +53,6 @@ def test_restore_reads_each_file_once_and_writes_nothing_to_the_target(store):
     assert store.objects(new) == FILES | MORE
 
 
-@pytest.mark.ci
 def test_missing_and_changed_files_are_named_and_the_rest_is_restored(store):
     store.put(MORE)
     store.back_up()
@@ -73,7 +73,6 @@ def test_missing_and_changed_files_are_named_and_the_rest_is_restored(store):
     assert store.objects(new) == FILES | MORE
 
 
-@pytest.mark.ci
 def test_unreadable_newest_backup_is_not_replaced_by_an_older_one(store):
     store.back_up()
     store.put(MORE)
@@ -89,7 +88,6 @@ def test_unreadable_newest_backup_is_not_replaced_by_an_older_one(store):
     assert store.objects(new) == FILES
 
 
-@pytest.mark.full
 def test_damaged_base_is_named_and_creates_no_store(store):
     store.back_up()
     (base,) = store.target.glob("bases/[0-9a-f]*")
@@ -125,7 +123,6 @@ def test_bad_input_is_named_and_creates_nothing(store):
     assert {path for path in store.folder.rglob("*") if path.name not in names} <= {*before}
 
 
-@pytest.mark.full
 def test_interrupted_restore_continues_with_a_newer_backup(store):
     store.back_up()
     new, done = restore(store, prelude=BEFORE_DATABASE)
@@ -146,7 +143,6 @@ def test_restore_that_was_killed_within_a_file_leaves_no_trace(store):
     assert "clean" in run("scrub", new)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("is_new", [True, False])
 def test_continued_restore_removes_only_the_surplus_files_that_it_has_written(store, is_new):
     store.back_up()
@@ -161,7 +157,6 @@ def test_continued_restore_removes_only_the_surplus_files_that_it_has_written(st
     assert len([*new.glob("objects/blobs/*/*")]) == (1 if is_new else 1 + len(MORE))
 
 
-@pytest.mark.full
 def test_target_that_disappears_ends_the_restore_without_a_store(store):
     store.back_up()
     away = store.folder / "away"
@@ -173,7 +168,6 @@ def test_target_that_disappears_ends_the_restore_without_a_store(store):
     assert store.objects(new) == FILES
 
 
-@pytest.mark.full
 def test_restore_spreads_files_over_disks_and_prints_json(store):
     store.put(MORE)
     store.back_up()

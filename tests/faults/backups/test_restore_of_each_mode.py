@@ -14,8 +14,6 @@ from tests.support.emulators import aws
 from tests.support.encryption import content
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
-
 BODY = content(100_000)
 
 
@@ -39,7 +37,7 @@ def check_object(server):
         server.kill()
 
 
-@pytest.mark.parametrize("service", kinds("bleepstore"), indirect=True)
+@pytest.mark.parametrize("service", kinds("bleepstore", ci=("bleepstore",)), indirect=True)
 def test_gateway_is_restored_only_with_its_configuration(service, store, tmp_path):
     section = {"bucket": BUCKET, "endpoint_url": service.endpoint, "region": "us-east-1"}
     settings = {"storage": {"backend": "aws", "aws": section}}

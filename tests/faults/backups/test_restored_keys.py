@@ -27,8 +27,6 @@ from tests.support.encryption import (
 )
 from tests.support.kinds_of_keys import create_user
 
-pytestmark = pytest.mark.full
-
 KINDS, LARGE, PARTS = ("s3", "kms", "customer"), content(200_000), (content(5 * MIB), content(70_000))
 DENY = {
     "Version": "2012-10-17",
@@ -143,7 +141,6 @@ def started(command, folder):
         server.kill()
 
 
-@pytest.mark.ci
 def test_old_backup_brings_back_everything_with_one_printed_command(lost, tmp_path):
     assert restore(lost, tmp_path / "newest")["objects"] == 0
     facts = restore(lost, tmp_path / "new", "--at", lost.time)

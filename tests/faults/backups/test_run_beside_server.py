@@ -13,8 +13,6 @@ from tests.support.forking import fork
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
-pytestmark = pytest.mark.full
-
 PAUSE = """
 import asyncio, pathlib
 from bleepstore_backend_local.backup.target.files import TargetFiles
@@ -49,7 +47,6 @@ def paused_run(store):
         process.wait()
 
 
-@pytest.mark.ci
 def test_server_starts_and_restarts_during_a_run(store):
     server = ServerProcess(store.folder)
     with paused_run(store) as process:
@@ -62,6 +59,7 @@ def test_server_starts_and_restarts_during_a_run(store):
     assert store.objects(store.restore()) == FILES
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, -signal.SIGTERM), (signal.SIGINT, 130)])
 def test_signal_removes_the_work_files_and_the_next_run_continues(store, number, code):
     with paused_run(store) as process:

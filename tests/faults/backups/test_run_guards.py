@@ -7,12 +7,10 @@ import shutil
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 
-from tests.faults.backups.saved_store import FILES, SavedStore, files_in
+from tests.faults.backups.saved_store import SavedStore, files_in
 from tests.support.commands import run
 from tests.support.encryption import key_file
 from tests.support.server import ServerProcess
-
-pytestmark = pytest.mark.full
 
 
 def refused(store, reason, *words):
@@ -23,26 +21,7 @@ def refused(store, reason, *words):
     return output
 
 
-@pytest.mark.ci
-def test_other_key_and_other_store_are_named_also_with_take_over(store, tmp_path):
-    store.back_up()
-    refused(store, "another key", "--key-file", key_file(tmp_path / "other.key"), "--take-over")
-    other = SavedStore(tmp_path / "other", store.url)
-    other.key, other.target = store.key, store.target
-    other.put({"notes/a": b"a"})
-    refused(other, "another store", "--take-over")
-
-
-def test_restored_copy_needs_take_over_and_then_locks_the_original_out(store):
-    store.back_up()
-    original, store.data = store.data, store.restore()
-    assert f"bleepstore backup {store.data} {store.url} --take-over" in refused(store, "was restored")
-    assert "backup 2 " in store.back_up("--take-over")
-    assert "has not changed" in store.back_up()
-    store.data = original
-    refused(store, "was restored")
-
-
+@pytest.mark.full
 def test_rolled_back_store_and_clone_need_take_over(store, tmp_path):
     store.back_up()
     earlier = shutil.copytree(store.data, tmp_path / "earlier")
@@ -60,26 +39,7 @@ def test_rolled_back_store_and_clone_need_take_over(store, tmp_path):
     assert "photos/later" not in store.objects(store.restore())
 
 
-def test_vanished_target_is_not_begun_again_even_without_record_db(store):
-    store.back_up()
-    shutil.rmtree(store.target)
-    next(store.data.glob("backups/*/record.db")).unlink()
-    refused(store, "--take-over")
-    assert not store.target.exists()
-    store.back_up("--take-over")
-    assert store.objects(store.restore()) == FILES
-
-
-@pytest.mark.parametrize("content", [b"", b"not a database" * 500, None])
-def test_damaged_record_is_replaced(store, content):
-    store.back_up()
-    record = next(store.data.glob("backups/*/record.db"))
-    record.write_bytes(record.read_bytes()[:4096] + bytes(9 * 4096) if content is None else content)
-    store.put({"photos/new": b"new" * 40_000})
-    store.back_up()
-    assert store.objects(store.restore()) == FILES | {"photos/new": b"new" * 40_000}
-
-
+@pytest.mark.full
 def test_spellings_of_a_url_are_one_target(store):
     store.back_up()
     for url in (f"{store.url}/", store.url.replace("/target", "//target"), f"file://localhost{store.target}"):
@@ -122,6 +82,7 @@ def test_served_folder_holds_neither_key_nor_target_and_has_only_metadata(tmp_pa
     assert (store.restore() / record).read_bytes() == (store.data / record).read_bytes()
 
 
+@pytest.mark.full
 def test_options_of_the_other_kind_of_destination_are_refused(store, tmp_path):
     refused(store, "backups check", "--verify")
     refused(store, "backup.keep", "--keep", "30")

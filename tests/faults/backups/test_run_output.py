@@ -13,7 +13,6 @@ from tests.support.commands import run_command
 from tests.support.encryption import key_file
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
 ROOT_KEY = "BLEEPSTORE_ENCRYPTION_ROOT_KEY"
 
 
@@ -26,7 +25,6 @@ def points(store):
     return sorted(path.name for path in store.target.glob("points/0*"))
 
 
-@pytest.mark.ci
 def test_first_run_warns_of_key_and_disk_and_the_second_sends_nothing(store):
     first, before = store.run("backup", store.data), files_in(store.target)
     assert f"Keep a copy of the key {store.key}" in first
@@ -40,6 +38,7 @@ def test_first_run_warns_of_key_and_disk_and_the_second_sends_nothing(store):
     assert not [*store.data.glob("backups/*/copy.*")]
 
 
+@pytest.mark.full
 def test_single_argument_is_a_folder_unless_it_is_a_data_directory(store, tmp_path):
     environ = {"BLEEPSTORE_DATA_DIR": str(store.data)}
     for _ in range(2):
@@ -50,6 +49,7 @@ def test_single_argument_is_a_folder_unless_it_is_a_data_directory(store, tmp_pa
     assert points(store)
 
 
+@pytest.mark.full
 def test_ended_needs_no_target(store):
     store.back_up()
     store.target.rename(store.folder / "away")
@@ -60,6 +60,7 @@ def test_ended_needs_no_target(store):
     )
 
 
+@pytest.mark.full
 def test_terminal_gets_a_bar_with_the_total(store):
     prelude = """
 import sys
@@ -71,6 +72,7 @@ terminal.Line.show = lambda self, text: print(text, file=sys.stderr)
     assert re.search(r"\[[#.]{20}\] +\d+% .* of 30\d\S* [kK]i?B, \d of 1 file", done.stderr)
 
 
+@pytest.mark.full
 def test_restarts_of_the_server_change_nothing(store):
     server = ServerProcess(store.folder, buckets=["new"]).start()
     try:

@@ -177,7 +177,6 @@ def test_silent_target_delays_no_client_and_the_run_ends_with_the_server(store, 
         assert not problems(server.start())
 
 
-@pytest.mark.full
 @pytest.mark.system
 def test_run_that_hangs_or_is_killed_is_a_failure(store):
     prelude = SCHEDULE + "child_run.HANG_TIMEOUT = 8"
@@ -204,7 +203,6 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
         wait_for(lambda: " min " in task_state(server), lambda: task_state(server))
 
 
-@pytest.mark.full
 def test_findings_of_the_check_are_a_problem_until_the_file_is_back(store):
     store.back_up()
     store.put({"photos/later": BODY})

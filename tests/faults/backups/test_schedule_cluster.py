@@ -24,6 +24,7 @@ def node_with_backup(nodes):
     )
 
 
+@pytest.mark.ci
 def test_one_node_saves_the_files_of_all_and_another_takes_over(tmp_path):
     store = SavedStore(tmp_path / "store")
     objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(12)}

@@ -43,6 +43,7 @@ def test_refused_connection_hides_the_shared_access_signature(store):
     assert "hush" not in message
 
 
+@pytest.mark.ci
 def test_refused_connection_hides_the_password_of_the_address(store):
     with faulty_http.closed_port() as port:
         Service("bleepstore", "s3://b", f"http://user:hush@127.0.0.1:{port}").receive(

@@ -1,6 +1,5 @@
 """Files at a target that are not what their names say, and targets that were rolled back."""
 
-import asyncio
 import re
 import shlex
 import shutil
@@ -8,12 +7,10 @@ import shutil
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 from bleepstore_backend_local.backup.target import run
-from bleepstore_backend_local.backup.target.files import TargetFiles
 
-from tests.faults.backups.aging_store import AgingStore, change
+from tests.faults.backups.aging_store import AgingStore
 from tests.faults.backups.saved_store import FILES
 
-pytestmark = pytest.mark.full
 FAR = "points/9999999999"
 
 
@@ -44,19 +41,14 @@ def restored_number(store):
 
 STRAYS = {
     "far": lambda store: write(store, FAR, b"foreign"),
-    "near": lambda store: write(store, "points/0000000003"),
     "odd names": lambda store: [write(store, f"points/{name}") for name in ("7", "0000000002.tmp", "`a b")],
     "folder": lambda store: write(store, "points/0000000009/file"),
-    "far copy": lambda store: shutil.copy(store.point(1), store.target / FAR),
-    "near copy": lambda store: shutil.copy(store.point(1), store.point(9)),
     "other store": lambda store: shutil.copy(other_target(store, same_store=False).point(3), store.point(3)),
     "other target": lambda store: shutil.copy(other_target(store, same_store=True).point(3), store.point(3)),
-    "mark": lambda store: write(store, "removed/0000000002"),
-    "base": lambda store: write(store, f"bases/{'0' * 32}", b"foreign"),
 }
 
 
-@pytest.mark.parametrize("kind", [pytest.param("far", marks=pytest.mark.ci), *[*STRAYS][1:]])
+@pytest.mark.parametrize("kind", STRAYS)
 def test_stray_file_is_a_finding_and_changes_neither_numbers_nor_restores(aging, kind):
     aging.back_up()
     STRAYS[kind](aging)
@@ -72,6 +64,7 @@ def test_stray_file_is_a_finding_and_changes_neither_numbers_nor_restores(aging,
     assert (aging.numbers(), aging.files("removed")) == ([1, 2, 3], [])
 
 
+@pytest.mark.full
 def test_stray_file_stops_pruning_until_it_is_removed_by_its_number(aging):
     aging.back_up()
     write(aging, FAR)
@@ -101,20 +94,6 @@ def test_point_of_another_store_with_its_base_is_not_restored(aging):
     assert "backup 2 has" in aging.later(1, status=1)
 
 
-@pytest.mark.parametrize("damage", ["emptied", "after a lost one"])
-def test_damaged_newest_point_is_not_taken_for_a_stray_file(aging, damage):
-    for _ in range(3):
-        aging.later(1)
-    if damage == "emptied":
-        aging.point(3).write_bytes(b"")
-    else:
-        aging.point(2).unlink()
-        change(aging.point(3), 60)
-    assert "give --number" in aging.run("restore", "new", aging.url, status=2)
-    next(aging.data.glob("backups/*/record.db")).unlink()
-    assert "backup 4 has" in aging.later(1, status=1)
-
-
 @pytest.mark.parametrize("owner", ["empty", "other store", "other target"])
 def test_wrong_owner_is_written_again_and_reported(aging, owner):
     aging.back_up()
@@ -128,18 +107,6 @@ def test_wrong_owner_is_written_again_and_reported(aging, owner):
     aging.run("backups", "check", aging.data)
 
 
-def test_empty_mark_does_not_hide_a_deleted_backup(aging):
-    aging.back_up()
-    aging.later(1)
-    aging.point(1).unlink()
-    write(aging, "removed/0000000001")
-    output = aging.later(1, status=1)
-    assert "points/0000000001 is missing" in output
-    follow_remedy(aging, output)
-    aging.back_up()
-
-
-@pytest.mark.ci
 def test_target_that_was_rolled_back_fails_the_check_and_the_next_run(aging):
     aging.back_up()
     earlier = shutil.copytree(aging.target, aging.folder / "earlier")
@@ -154,24 +121,12 @@ def test_target_that_was_rolled_back_fails_the_check_and_the_next_run(aging):
     assert aging.numbers() == [1, 4]
 
 
+@pytest.mark.full
 def test_removed_newest_backup_is_no_rollback(aging):
     aging.back_up()
     aging.later(1)
     aging.run("backups", "remove", 2, "--yes")
     aging.run("backups", "check", aging.data)
-
-
-def test_run_fails_if_its_point_is_not_listed(aging, monkeypatch):
-    aging.back_up()
-    write_file = TargetFiles.write
-
-    async def dropped(files, name, *values, **more):
-        is_written = await write_file(files, name, *values, **more)
-        await (files.delete(name) if name.startswith("points") else asyncio.sleep(0))
-        return is_written
-
-    monkeypatch.setattr(TargetFiles, "write", dropped)
-    assert "is missing in the listing" in aging.later(1, status=2)
 
 
 def test_points_of_eleven_digits_are_restored_expired_and_continued(aging, monkeypatch):

@@ -154,7 +154,7 @@ def test_upload_may_stall_for_longer_than_that_of_a_gateway(service, store):
         store.back_up()
 
 
-@one_s3
+@pytest.mark.parametrize("service", kinds("bleepstore", ci=("bleepstore",)), indirect=True)
 @pytest.mark.parametrize("answer", ["ignored", "refused"])
 def test_service_without_if_none_match_needs_single_writer(service, store, answer):
     def without_precondition(request):

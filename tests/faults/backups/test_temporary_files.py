@@ -49,7 +49,7 @@ def encrypted(tmp_path_factory):
     return store
 
 
-@pytest.mark.parametrize("command", ["export", pytest.param("check", marks=pytest.mark.full)])
+@pytest.mark.parametrize("command", ["export", "check"])
 @pytest.mark.parametrize("end", [*ENDS[:2], *(pytest.param(end, marks=pytest.mark.full) for end in ENDS[2:])])
 def test_ended_command_leaves_no_temporary_file(encrypted, tmp_path, command, end):
     (temporary := tmp_path / "tmp").mkdir()
@@ -65,7 +65,6 @@ def test_ended_command_leaves_no_temporary_file(encrypted, tmp_path, command, en
     assert not [*temporary.iterdir()]
 
 
-@pytest.mark.full
 def test_export_uses_all_root_keys_of_the_backup(encrypted, tmp_path):
     encrypted.run("export", encrypted.url, tmp_path / "out")
     assert files_in(tmp_path / "out").items() >= FILES.items()

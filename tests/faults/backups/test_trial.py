@@ -19,7 +19,7 @@ from tests.support.server import ServerProcess
 from tests.support.status_client import call, status, status_command
 from tests.support.waiting import wait_for
 
-KINDS = ["url", pytest.param("folder", marks=pytest.mark.full)]
+KINDS = ["url", "folder"]
 PAST = {"ID": "old", "Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01"}}
 SENDERS = {"replication", "lifecycle", "backup", "alerts", "heartbeat"}
 """The names of the tasks that send or expire."""
@@ -107,7 +107,6 @@ def test_deletes_in_a_trial_do_not_reach_the_replica(new_server, kind):
     assert ("trial" in status(real), replica.keys(copies)) == (False, ["a"])
 
 
-@pytest.mark.full
 def test_commands_that_are_printed_for_a_trial_do_not_reach_its_original(new_server):
     original, trial = new_server("original").start(), new_server("trial")
     bucket = original.bucket("a", versions=True)
@@ -156,7 +155,6 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
     wait_for(lambda: not any((share / "docs" / name).exists() for name in names))
 
 
-@pytest.mark.full
 def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
     cloud = new_server("cloud", server={"access_log": "all"}).start()
     cloud.s3.create_bucket(Bucket=BUCKET)
@@ -226,7 +224,6 @@ def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
     assert (consumer.arrived(), state_of(place)) == (set(), before)
 
 
-@pytest.mark.full
 def test_trial_refuses_a_cluster_and_the_objects_of_its_original(new_server, tmp_path):
     original, trial = new_server("original"), new_server("trial")
     bucket = original.start().bucket()

@@ -37,9 +37,7 @@ def has_row(directory, expected_level=21):
     return is_trial(directory / "metadata.db") and level(directory) == expected_level
 
 
-@pytest.mark.parametrize(
-    ("first", "second"), [(["--trial"], []), pytest.param([], ["--trial"], marks=pytest.mark.full)]
-)
+@pytest.mark.parametrize(("first", "second"), [(["--trial"], []), ([], ["--trial"])])
 def test_interrupted_restore_gives_a_trial_if_one_run_had_the_option(store, first, second):
     store.back_up()
     assert restore(store, *first, prelude=BEFORE_DATABASE)[1].returncode == 9
@@ -47,13 +45,11 @@ def test_interrupted_restore_gives_a_trial_if_one_run_had_the_option(store, firs
     assert (done.returncode, "is a trial" in done.stdout, has_row(new)) == (0, True, True)
 
 
-@pytest.mark.full
 def test_trial_with_missing_is_refused(store):
     done = restore(store, "--trial", "--missing")[1]
     assert (done.returncode, "choose one" in done.stderr) == (2, True)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("lost", ["metadata.db.trial", "metadata.db"])
 def test_salvage_of_a_moved_trial_gives_a_trial(trial, tmp_path, lost):
     moved = shutil.move(trial, tmp_path / "moved")
@@ -117,7 +113,6 @@ def test_row_is_found_in_the_middle_of_a_checkpoint(trial):
     assert is_trial(trial / "metadata.db")
 
 
-@pytest.mark.full
 def test_backup_of_release_0_2_becomes_a_trial_that_serves(tmp_path):
     old = ServerProcess(tmp_path / "old", code=environment_of("e4efe20", tmp_path / "code"))
     new = ServerProcess(tmp_path / "new")

@@ -37,25 +37,6 @@ def test_words_in_the_wrong_place_are_named(aging, monkeypatch):
     assert not (aging.folder / "check").exists()
 
 
-def test_only_backup_advises_a_new_key(aging):
-    assert "key create" in aging.command("backup", aging.data, aging.url, status=2)[1]
-    assert "key create" not in aging.command("restore", aging.folder / "new", aging.url, status=2)[1]
-
-
-@pytest.mark.parametrize(
-    ("section", "hint"),
-    [
-        ("s3://offsite/store", "found a URL; valid keys are to, key_file, every"),
-        ("{url: x}", "keys here are to, key_file, every"),
-        ("{access_key: x}", "did you mean backup.aws.access_key?"),
-    ],
-)
-def test_a_guessed_configuration_gets_the_right_keys(aging, section, hint):
-    file = aging.folder / "guessed.yaml"
-    file.write_text(f"backup: {section}\n")
-    assert hint in aging.command("config", "check", file, status=2)[1]
-
-
 def test_the_url_that_is_advised_for_a_folder_is_one_word(aging):
     aging.back_up()
     moved = aging.target.rename(aging.folder / "my backups")

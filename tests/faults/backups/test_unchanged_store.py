@@ -15,6 +15,7 @@ CONFIGURED = {
 }
 
 
+@pytest.mark.full
 def test_run_after_restart_neither_copies_nor_checks_the_database(aging, monkeypatch):
     key_file(root_key := aging.folder / "root.key")
     settings = CONFIGURED | {"encryption": {"root_key_file": str(root_key)}}

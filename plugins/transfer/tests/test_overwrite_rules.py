@@ -1,0 +1,121 @@
+"""When import and export take an object for one that they have copied, and when they may replace it."""
+
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from bleepstore.metadata import ObjectProperties
+from bleepstore.metadata.replication import KnownVersion
+from bleepstore_transfer.endpoint_target import EndpointTarget
+from bleepstore_transfer.export_targets import State
+from bleepstore_transfer.import_sources import Item
+from bleepstore_transfer.object_import import is_same
+from bleepstore_transfer.plugin_sources.version_plan import CHANGED, decide
+from bleepstore_transfer.replica_plan import DELETED, HERE, NEW, NO_HISTORY
+from bleepstore_transfer.s3_endpoint import BucketPrefix, Failed
+
+pytestmark = pytest.mark.anyio
+ETAG = "a" * 32
+OTHER = "b" * 32
+ROW = SimpleNamespace(
+    key="key", size=10, etag=ETAG, modified=5999, properties=ObjectProperties(owner="o"), encryption=None
+)
+
+
+def item(size=10, etag=ETAG, modified=5999, version=None):
+    return Item(
+        bucket="bucket", key="key", place="", size=size, etag=etag, modified=modified, version=version
+    )
+
+
+@pytest.mark.parametrize(
+    ("source", "dated_upstream", "expected"),
+    [
+        (item(modified=1), False, True),
+        (item(etag=""), False, True),
+        (item(size=11), False, False),
+        (item(etag="", modified=1), False, False),
+        (item(etag=OTHER, modified=1), True, False),
+        (item(etag="", modified=1), True, True),
+        (item(etag=""), True, True),
+        (item(etag="", modified=6000), True, False),
+    ],
+)
+def test_import_skips_only_an_item_with_the_same_size_and_etag_or_time(source, dated_upstream, expected):
+    assert is_same(ROW, source, dated_upstream=dated_upstream) == expected
+
+
+async def decisions(items, *, overwrite, row=None, history=None):
+    """Without a history, the bucket has no versioning."""
+    metadata = AsyncMock()
+    metadata.object.return_value = (None, row)
+    metadata.replication.key_history.return_value = history
+    bucket = SimpleNamespace(id=1, name="bucket", documents={"versioning": b"Enabled"} if history else {})
+    decided = await decide(SimpleNamespace(metadata=metadata), bucket, items, overwrite=overwrite)
+    return [decision.kind for decision in decided]
+
+
+@pytest.mark.parametrize(
+    ("row", "source", "by_default", "with_overwrite"),
+    [(None, item(), NEW, NEW), (ROW, item(), HERE, HERE), (ROW, item(size=11), CHANGED, NEW)],
+)
+async def test_import_of_a_volume_replaces_an_object_only_with_overwrite(
+    row, source, by_default, with_overwrite
+):
+    assert await decisions([source], row=row, overwrite=False) == [by_default]
+    assert await decisions([source], row=row, overwrite=True) == [with_overwrite]
+
+
+@pytest.mark.parametrize(
+    ("stored", "items", "by_default", "with_overwrite"),
+    [
+        ((None, 1, ETAG, False), [item()], [HERE], [HERE]),
+        ((None, 5999, OTHER, False), [item()], [CHANGED], [NEW]),
+        ((None, 5999, OTHER, False), [item(etag="")], [HERE], [HERE]),
+        ((None, 1, OTHER, False), [item(), item(version="new")], [CHANGED, NEW], [CHANGED, NEW]),
+        (("id", 5999, ETAG, False), [item()], [HERE], [HERE]),
+        (("id", 5999, ETAG, True), [item()], [NEW], [NEW]),
+        (("id", 6000, ETAG, False), [item()], [CHANGED], [NEW]),
+        (("id", 1, ETAG, True), [item(version="id"), item(version="gone")], [HERE, DELETED], [HERE, DELETED]),
+    ],
+)
+async def test_import_of_a_volume_replaces_or_hides_a_version_only_with_overwrite(
+    stored, items, by_default, with_overwrite
+):
+    versions = {1: KnownVersion("oldest", 0, "", is_replica=True), 2: KnownVersion(*stored)}
+    history = NO_HISTORY._replace(versions=versions, deleted=frozenset({"gone"}))
+    assert await decisions(items, history=history, overwrite=False) == by_default
+    assert await decisions(items, history=history, overwrite=True) == with_overwrite
+
+
+async def state_at_server(reply):
+    endpoint = Mock(call=AsyncMock(side_effect=[reply]))
+    return await EndpointTarget(endpoint, BucketPrefix("bucket", "")).state(None, ROW)
+
+
+@pytest.mark.parametrize(
+    ("size", "etag", "second", "encryption", "expected"),
+    [
+        (10, ETAG, 1, "AES256", State.SAME),
+        (11, ETAG, 9, "AES256", State.OTHER),
+        (10, OTHER, 9, "AES256", State.OTHER),
+        (10, OTHER, 9, "aws:kms", State.SAME),
+        (10, f"{OTHER}-2", 5, "AES256", State.SAME),
+        (10, f"{OTHER}-2", 4, "AES256", State.OTHER),
+    ],
+)
+async def test_export_to_a_server_compares_size_and_digest_or_time(size, etag, second, encryption, expected):
+    reply = {
+        "ContentLength": size,
+        "ETag": f'"{etag}"',
+        "LastModified": datetime.fromtimestamp(second, UTC),
+        "ServerSideEncryption": encryption,
+    }
+    assert await state_at_server(reply) is expected
+
+
+async def test_export_does_not_take_an_unreadable_object_for_a_missing_one():
+    assert await state_at_server(Failed("not found", code="404")) is State.ABSENT
+    with pytest.raises(Failed):
+        await state_at_server(Failed("denied", code="403"))
