@@ -80,7 +80,9 @@ class DropCondition(CustomOperator):
     """``a and b`` becomes ``a and True``, and ``a or b`` becomes ``a or False``."""
 
     def mutation_positions(self, node: Node) -> Positions:
-        if node.parent and node.parent.type in ("and_test", "or_test") and node.type != "keyword":
+        is_in_chain = node.parent and node.parent.type in ("and_test", "or_test")
+        # The default in `size or 0` is not a condition.
+        if is_in_chain and node.type not in ("keyword", "number", "string"):
             yield node.start_pos, node.end_pos
 
     def mutate(self, node: Node, index: int) -> Node:

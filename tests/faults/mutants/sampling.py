@@ -32,7 +32,7 @@ class Mutant:
     function: str
     """It is empty for a constant."""
     line: int
-    statement_line: int
+    statement_lines: range
     operator: Operator
     occurrence: int
 
@@ -69,19 +69,20 @@ def _mutants_of_module(root: Path, module: str) -> Iterator[Mutant]:
     nodes = list(ast_nodes(get_ast(source)))
     repetitions: collections.Counter[str] = collections.Counter()
     for operator in OPERATORS:
-        places = [(node, start[0]) for node in nodes for start, _ in operator.mutation_positions(node)]
-        for occurrence, (node, line) in enumerate(places):
+        places = [(node, start, end) for node in nodes for start, end in operator.mutation_positions(node)]
+        for occurrence, (node, start, end) in enumerate(places):
+            line = start[0]
             statement = _statement_of(node)
-            statement_line = statement.start_pos[0]
+            statement_lines = range(statement.start_pos[0], end[0] + 1)
             function = _function_of(statement)
             # Apart from SQL, the code outside of function bodies is declarations and type annotations.
             is_declaration = not function and not isinstance(operator, ChangeSql)
-            if is_declaration or NOISE.match(lines[statement_line]):
+            if is_declaration or NOISE.match(lines[statement_lines.start]):
                 continue
             place = f"{module}::{function} {type(operator).__name__} {lines[line].strip()}"
             repetitions[place] += 1
             name = f"{place} {repetitions[place]}"
-            yield Mutant(name, module, source, function, line, statement_line, operator, occurrence)
+            yield Mutant(name, module, source, function, line, statement_lines, operator, occurrence)
 
 
 def mutants_of_area(root: Path, area: str, only: str) -> Iterator[Mutant]:

@@ -51,8 +51,10 @@ class WorkingCopy:
         """The tests in ``paths`` that execute the mutated line, with the fastest one first."""
         by_line = self.coverage.get_data().contexts_by_lineno(str(self.root / mutant.module))
         if mutant.function:
-            # Python reports no execution for some lines of a long statement.
-            contexts = by_line.get(mutant.line) or by_line.get(mutant.statement_line, [])
+            contexts = by_line.get(mutant.line)
+            if not contexts:
+                # Python reports no execution for some lines of a long statement, such as `if (`.
+                contexts = [context for line in mutant.statement_lines for context in by_line.get(line, [])]
             tests = {context.rpartition("|")[0] for context in contexts}
         else:
             # Any module may use a constant.
