@@ -118,6 +118,7 @@ def test_console_of_a_killed_worker_is_taken_over_by_another(start):
     assert server.end() == 0
 
 
+@pytest.mark.full
 def test_taken_configured_port_causes_one_warning_and_the_server_runs(start):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"127.0.0.1:{taken.getsockname()[1]}"
@@ -129,6 +130,7 @@ def test_taken_configured_port_causes_one_warning_and_the_server_runs(start):
         assert server.end() == 0
 
 
+@pytest.mark.full
 def test_taken_default_port_is_named_only_in_the_banner(start):
     """Many test suites start several servers at once."""
     with socket.create_server(("127.0.0.1", 0)) as taken:
@@ -159,6 +161,7 @@ def test_console_that_is_off_has_no_port(start, tmp_path, options, environ, text
     assert server.end() == 0
 
 
+@pytest.mark.full
 def test_option_turns_on_a_console_that_the_file_turned_off(start, tmp_path):
     (tmp_path / "c.yaml").write_text("console: off")
     server = start("--config", str(tmp_path / "c.yaml"), "--console-address", ":0")
@@ -166,6 +169,7 @@ def test_option_turns_on_a_console_that_the_file_turned_off(start, tmp_path):
     assert server.end() == 0
 
 
+@pytest.mark.full
 def test_address_without_an_installed_console_is_named_only_in_the_banner(launch, tmp_path):
     (tmp_path / "c.yaml").write_text("plugins: {disabled: [console]}")
     server = launch("data", "--config", str(tmp_path / "c.yaml"), "--console-address", ":0").ready()
@@ -220,6 +224,7 @@ def test_browser_that_opens_the_s3_api_is_redirected_to_the_console(start):
     assert server.end() == 0
 
 
+@pytest.mark.full
 def test_browser_of_another_name_is_redirected_to_the_public_url(start, tmp_path):
     (tmp_path / "c.yaml").write_text("console: {public_url: 'https://console.example.com/'}")
     server = start("--config", str(tmp_path / "c.yaml"))

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from bleepstore.testing import Server
 
 from core.tests.rehearsal.faulty_server import bucket, client_of, keys_in, s3, server
 from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.full
 
 __all__ = ["bucket", "s3", "server"]
 

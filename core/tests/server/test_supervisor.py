@@ -187,6 +187,7 @@ def test_sighup_from_a_closed_terminal_stops_the_server(launch, workers):
     assert server.process.wait(120) == 0
 
 
+@pytest.mark.full
 def test_second_ctrl_c_does_not_wait_for_requests(launch):
     server = launch("data", "--bucket", "bucket").ready()
     with connect(server.port) as connection:
@@ -443,6 +444,7 @@ def test_signal_during_the_start_stops_the_server(launch, workers, number):
     assert launch(str(data)).ready().end() == 0
 
 
+@pytest.mark.full
 @WORKERS
 def test_failed_start_with_many_workers_is_reported_in_one_line(launch, workers, tmp_path):
     (tmp_path / "file").write_text("no folder")

@@ -212,6 +212,7 @@ def test_config_that_excludes_s3_is_refused_with_a_remedy(core):
         mock_s3(config={"core": core})
 
 
+@pytest.mark.full
 def test_killed_server_is_replaced(s3):
     with mock_s3() as server:
         server._process.kill()
@@ -425,6 +426,7 @@ class TestOuterClass:
             assert (self.setups, names(s3)) == (1, ["inner"])
 
 
+@pytest.mark.full
 def test_patches_of_the_test_do_not_reach_the_start_of_the_server(mock_server, tmp_path, s3):
     mock_server._stop()
     with (

@@ -136,6 +136,7 @@ assert not os.path.exists(server._folder)
 """
 
 
+@pytest.mark.full
 def test_server_starts_and_ends_under_pyfakefs():
     subprocess.run([sys.executable, "-c", WITH_PATCHER], check=True)
 

@@ -53,6 +53,7 @@ def test_problem_and_its_end_are_sent_once_and_stop_the_heartbeat(server, receiv
     wait_for(lambda: receiver.events("loss") == ["began", "ended"] and len(receiver.heartbeats) > heartbeats)
 
 
+@pytest.mark.full
 def test_refused_messages_get_shorter_and_block_no_other_problem(server, receiver):
     receiver.status_for = lambda message: (
         413 if len(message["text"]) > 500 else 400 if "banned" in message["text"] else 200

@@ -1,9 +1,12 @@
 """Each server gets health checks and ``bleepstore status``, so their imports count for its idle memory."""
 
 import httpx
+import pytest
 
 from tests.support.commands import run
 from tests.support.server import ServerProcess
+
+pytestmark = pytest.mark.full
 
 
 def test_health_checks_and_status_import_neither_starlette_nor_other_calls(tmp_path):

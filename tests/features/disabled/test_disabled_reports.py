@@ -99,6 +99,7 @@ def test_disabled_features_refuse_new_configurations_and_keep_stored_ones(server
     wait_until_mended(server)
 
 
+@pytest.mark.full
 def test_disabled_inventory_leaves_analytics_working(server):
     configure(disable(server, "inventory"), "analytics")
     call(server, "POST", "buckets", "photos", "analytics")

@@ -57,11 +57,12 @@ def test_environment_has_no_other_distribution(kernel_python):
     assert "ModuleNotFoundError" in python(kernel_python, "-c", "import bleepstore_features").stderr
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "areas",
     [
         ("buckets", "objects"),
-        pytest.param(("listing", "multipart", "ranges", "deletes"), marks=pytest.mark.full),
+        ("listing", "multipart", "ranges", "deletes"),
     ],
     ids="-".join,
 )

@@ -305,6 +305,7 @@ def test_mc_watches_and_mirrors(server, s3, bucket, tmp_path):
     assert f"{bucket}/a b/ü" in output.read_text()
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_mc_mirrors_all_buckets_to_another_server(tmp_path):
     with ExitStack() as stack:

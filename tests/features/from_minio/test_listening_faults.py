@@ -153,6 +153,7 @@ def test_events_of_a_crashed_server_are_deleted(tmp_path):
         assert "watched" not in stored(server, "SELECT documents FROM buckets")
 
 
+@pytest.mark.full
 def test_gateway_sends_events(tmp_path):
     with memory(tmp_path) as upstream:
         paths = upstream.environ["PYTHONPATH"].split(os.pathsep)
@@ -167,6 +168,7 @@ def test_gateway_sends_events(tmp_path):
     assert names == ["s3:ObjectCreated:Put", "s3:ObjectRemoved:Delete"]
 
 
+@pytest.mark.full
 def test_listening_gets_501_without_the_plugin(tmp_path):
     with (
         serving(tmp_path, settings={"plugins": {"disabled": ["minio_compat"]}}) as (server, _),

@@ -127,6 +127,7 @@ def test_folder_after_the_start_becomes_a_bucket(shared: ServerProcess) -> None:
         s3.delete_bucket(Bucket="late")
 
 
+@pytest.mark.full
 def test_sighup_reports_no_changes(shared: ServerProcess) -> None:
     shared.process.send_signal(signal.SIGHUP)
     wait_for_log(shared, "no changed settings need a restart")

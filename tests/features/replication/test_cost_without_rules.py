@@ -3,8 +3,12 @@
 import re
 from itertools import groupby
 
+import pytest
+
 from tests.support.replication import put_rules, rule, versioned_bucket, wait_until_sent
 from tests.support.wire.s3_client import S3Client
+
+pytestmark = pytest.mark.full
 
 TRACING = """
 import sqlite3

@@ -19,7 +19,7 @@ from tests.support.commands import command
 from tests.support.server import ServerProcess
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BUCKET = "photos"
 

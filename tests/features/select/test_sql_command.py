@@ -55,6 +55,7 @@ def test_first_rows_are_an_escaped_table(server):
     assert sql(server, "cities.csv.gz").stdout == "city       people\n#Köln      1000\nPorto\\x1b  230\n"
 
 
+@pytest.mark.full
 def test_assumptions_and_text_order_are_reported_on_standard_error(server):
     result = sql(server, "report.csv", "SELECT MAX(s.люди) FROM S3Object s", "--csv")
     assumed, note = result.stderr.splitlines()
@@ -70,6 +71,7 @@ def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
     assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
 
 
+@pytest.mark.full
 def test_items_of_json_array_are_rows(server):
     assert sql(server, "cities.json").stdout == 'city   tags\nPorto  ["a"]\nFaro\n'
 

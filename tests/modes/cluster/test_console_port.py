@@ -7,10 +7,10 @@ import pytest
 from tests.support.ports import default_console_port, free_port
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
-@pytest.mark.parametrize(("offset", "workers"), [(0, 2), pytest.param(1, 1, marks=pytest.mark.full)])
+@pytest.mark.parametrize(("offset", "workers"), [(0, 2), (1, 1)])
 def test_node_gets_the_default_port_of_the_console(tmp_path, offset, workers):
     port = free_port()
     server = ServerProcess(

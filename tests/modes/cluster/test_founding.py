@@ -116,6 +116,7 @@ def test_workers_wait_for_longer_than_the_timeout_of_the_writer_role(tmp_path):
         check_one_store([first, second])
 
 
+@pytest.mark.full
 def test_waiting_node_gives_its_reason_to_cluster_status_and_stops_at_sigterm(tmp_path):
     with named_hosts(tmp_path) as (first, *_):
         first.cluster["bind_addr"] = f":{PORT}"

@@ -162,6 +162,7 @@ def name_server(addresses: dict[str, str]) -> Iterator[str]:
             dns.shutdown()
 
 
+@pytest.mark.full
 def test_names_of_compose_may_appear_late_and_change_their_address(
     server: ServerProcess, tmp_path: Path
 ) -> None:

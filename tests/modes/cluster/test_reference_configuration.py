@@ -49,6 +49,7 @@ def test_conditional_write_through_each_node_has_one_winner(hosts):
             host.call("put_object", Bucket="bucket", Key="lock", IfNoneMatch="*")
 
 
+@pytest.mark.full
 def test_smoke_test_passes(hosts, tmp_path):
     def run_smoke_test():
         with aws_cli() as cli:

@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.repository import ROOT
 
+pytestmark = pytest.mark.full
+
 
 @pytest.mark.parametrize("name", ["matrix", "memory"])
 def test_program_starts_without_the_paths_of_pytest(name: str) -> None:

@@ -52,6 +52,7 @@ def s3(caddy):
     return connect(caddy, "s3", FIRST, signature_version="s3v4")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [0, 100, 9_000_000])
 def test_crt_client_uploads_downloads_and_deletes(caddy, s3, bucket, size):
     credentials = crt.BotocoreCRTCredentialsWrapper(Credentials(FIRST.access_key, FIRST.secret_key))

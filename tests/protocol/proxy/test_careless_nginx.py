@@ -7,6 +7,8 @@ from tests.support.expectations import fetch, refused
 from tests.support.query_calls import connect
 from tests.support.traced_requests import signature_cause
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture
 def client(proxy):

@@ -96,6 +96,7 @@ def test_gitlab_job_reaches_its_service(tmp_path):
     )
 
 
+@pytest.mark.full
 def test_compose_tests_reach_their_server(tmp_path):
     services = yaml.safe_load(RECIPES["compose.yaml"])["services"]
     tests = services["tests"]

@@ -123,6 +123,7 @@ class TestStream(NatsKit):
         await stream.close()
 
 
+@pytest.mark.full
 class TestSubscribers(NatsKit):
     @pytest.fixture
     async def broker(self, server: BrokerProcess) -> AsyncIterator[Broker]:
