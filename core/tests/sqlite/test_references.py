@@ -4,11 +4,15 @@
 """
 
 import pytest
+from bleepstore.metadata import Reason
 from bleepstore.metadata import commands as c
 from bleepstore.metadata._inline_mending import MendInline
 from bleepstore.metadata.bucket_copies import CopyRows
 from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
+from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 
+from core.tests.sqlite.filled_store import RULES, filled_store
 from core.tests.sqlite.scripted_store import LARGE, SIZE, ScriptedStore, Version
 
 SHAPES = ("file", "inline", "parts", "one blob twice")
@@ -305,3 +309,91 @@ def test_repair_overwrites_only_damaged_and_missing_inline_bytes(scripted):
     scripted.apply(MendInline, blobs=dict.fromkeys(names, b"new"))
     stored = dict(scripted.rows("SELECT blob, data FROM inline"))
     assert stored == {"intact": b"old", "damaged": b"new", "missing": b"new"}
+
+
+def test_copy_with_new_bytes_shares_the_annotations_of_the_object_that_it_replaces(scripted):
+    version = new_object(scripted, scripted.bucket("b"), "key")
+    annotations = scripted.data(version).annotations
+    copy = scripted.put(version.bucket, "key", annotations_of=version.source)
+    scripted.collect_garbage()
+    assert scripted.data(copy).annotations == annotations
+
+
+@pytest.mark.parametrize("has_checksums", [True, False], ids=["checksums", "store of an older release"])
+def test_copied_range_keeps_exactly_the_blobs_that_it_covers(scripted, has_checksums):
+    bucket = scripted.bucket("b")
+    parts = scripted.complete(scripted.begin(bucket, "parts", 2, 3, 5, 6))
+    spans = scripted.data(parts).spans[1:3]
+    source = share(scripted, parts, "copied part")
+    if not has_checksums:
+        scripted.rows("UPDATE seal_progress SET tables = 0")
+        scripted.rows("DELETE FROM segments_seals")
+        scripted.rows("DELETE FROM blobs_seals")
+    upload = scripted.begin(bucket, "range")
+    scripted.apply(
+        c.CopyPart, **upload, number=1, source=source.source, start=SIZE, length=2 * SIZE, etag="e"
+    )
+    scripted.delete_version(parts)
+    scripted.delete_version(source)
+    assert scripted.collect_garbage() == {blob for blob, _, _ in spans}
+    assert scripted.data(scripted.complete(upload)).spans == spans
+
+
+def test_snapshot_still_gets_replaced_objects_after_a_restart(scripted):
+    version = scripted.put(scripted.bucket("b"), "key")
+    data = scripted.data(version)
+    snapshot = scripted.begin_copy(version.bucket)
+    scripted.state = State(scripted.db)
+    scripted.put(version.bucket, "key")
+    assert scripted.data(scripted.latest(scripted.finish_copy(snapshot), "key")) == data
+
+
+def test_version_of_a_fork_is_independent_of_the_one_with_its_seq_in_the_source(scripted):
+    bucket = scripted.bucket("b", versioning=b"Enabled")
+    scripted.put(bucket, "key")
+    fork = scripted.fork(bucket)
+    forked = scripted.latest(fork, "key")
+    scripted.configure(fork, "versioning", b"Enabled")
+    scripted.tag(forked, b"of=fork")
+    scripted.put(bucket, "key")
+    expected = scripted.all_data()
+    newer = scripted.put(fork, "key")
+    restored = scripted.restore(forked)
+    assert scripted.data(restored) == expected[forked]
+    scripted.delete_version(restored)
+    scripted.delete_version(newer)
+    assert scripted.all_data() == expected
+    scripted.delete_version(forked)
+    with scripted.expecting(Reason.SOURCE_CHANGED):
+        scripted.copy(forked, fork, "copy")
+
+
+def test_only_replaced_versions_have_the_date_from_which_they_expire(scripted):
+    def dates():
+        return scripted.column("SELECT since FROM history ORDER BY seq")
+
+    bucket = scripted.bucket("b", versioning=b"Enabled")
+    scripted.put(bucket, "key", at=1)
+    scripted.delete(bucket, "key", at=2)
+    scripted.delete(bucket, "other", at=3)
+    scripted.delete(scripted.bucket("other", versioning=b"Enabled"), "key", at=4)
+    assert dates() == [2, None, None, None]
+    newest = scripted.put(bucket, "key", at=5)
+    assert dates() == [2, 5, None, None]
+    scripted.delete_version(newest)
+    assert dates() == [2, None, None, None]
+    scripted.delete_version(scripted.latest(bucket, "key"))
+    assert dates() == [None, None]
+    assert scripted.column("SELECT modified FROM current") == [1]
+
+
+def test_deletion_of_a_bucket_and_its_documents_leaves_the_rows_of_other_buckets():
+    with filled_store().rolled_back() as store:
+        before = {table: store.rows(f"SELECT * FROM {table}") for table in SEALED}
+        bucket = store.bucket("new", versioning=b"Enabled", policy=b"{}")
+        store.configure(bucket, "replication", RULES)
+        store.configure(bucket, "acl", b"[]")
+        store.configure(bucket, "policy", None)
+        store.delete_version(store.put(bucket, "key", inline=True, modified=1))
+        store.apply(c.DeleteBucket, bucket=bucket)
+        assert {table: store.rows(f"SELECT * FROM {table}") for table in SEALED} == before

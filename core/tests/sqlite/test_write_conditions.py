@@ -8,7 +8,8 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata.bucket_copies import DropBucket, DropRows
 from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
-from bleepstore.metadata.rename_commands import RenameCondition, RenameObject
+from bleepstore.metadata.rename_commands import TOKEN_LIFETIME, RenameCondition, RenameObject
+from bleepstore.metadata.replication import Replica
 
 from core.tests.sqlite.scripted_store import NOW, OWNER, PROPERTIES, SIZE, ScriptedStore
 
@@ -146,6 +147,26 @@ def test_rename_of_a_changed_source_is_refused(scripted, bucket, change):
         scripted.rename(version, "new", annotations=False)
 
 
+def test_rename_is_taken_for_a_retry_only_with_the_same_recent_token(scripted, bucket):
+    for token, at, is_retry in [
+        (b"first", NOW, False),
+        (b"second", NOW, False),
+        (b"first", NOW + TOKEN_LIFETIME - 1, True),
+        (b"first", NOW + TOKEN_LIFETIME, False),
+    ]:
+        source = scripted.put(bucket, "source")
+        scripted.rename(source, "key", token=token, at=at)
+        assert (source in scripted.versions()) == is_retry
+
+
+def test_missing_destination_of_a_rename_has_no_etag_and_no_date(scripted, bucket):
+    source = scripted.put(bucket, "source")
+    for condition in (RenameCondition(if_match=("*",)), RenameCondition(if_modified_since=0)):
+        with scripted.expecting(Reason.IF_MATCH):
+            scripted.rename(source, "key", condition=condition)
+    scripted.rename(source, "key", condition=RenameCondition(if_none_match=("*",), if_unmodified_since=0))
+
+
 def test_rename_onto_itself_is_refused(scripted, bucket):
     version = scripted.put(bucket, "key")
     with scripted.expecting(Reason.SOURCE_CHANGED):
@@ -192,6 +213,9 @@ def test_command_for_the_latest_version_is_refused_after_a_newer_write(scripted,
         scripted.annotate(older, "note", latest=True)
     with scripted.expecting(Reason.SOURCE_CHANGED):
         scripted.copy(older, versioned, "copy", source=replace(older.source, version=None))
+    with scripted.expecting(Reason.SOURCE_CHANGED):
+        scripted.copy(older._replace(etag="other"), versioned, "copy")
+    scripted.copy(older, versioned, "copy")
 
 
 @pytest.mark.parametrize("is_marker", [False, True])
@@ -249,6 +273,35 @@ def test_annotation_of_a_locked_version_is_neither_overwritten_nor_deleted(scrip
         scripted.apply(DeleteAnnotation, **version.place, name="note")
     with scripted.expecting(Reason.LOCKED):
         scripted.delete_version(version)
+
+
+def test_older_replica_is_locked_and_hides_no_newer_version(scripted, versioned):
+    scripted.configure(versioned, "object-lock", b"COMPLIANCE 1 Days")
+    newer = scripted.put(versioned, "key")
+    replica = Replica(version="f" * 32, modified=1)
+    assert scripted.put(versioned, "key", replica=replica) == newer
+    with scripted.expecting(Reason.LOCKED):
+        scripted.delete(versioned, "key", version=replica.version)
+
+
+def test_replica_overwrites_no_version(scripted, bucket, versioned):
+    scripted.put(bucket, "key")
+    replica = Replica(version=scripted.put(versioned, "key").id, modified=NOW + 1)
+    for target, reason in [(bucket, Reason.BUCKET_STATE), (versioned, Reason.REPLICA_EXISTS)]:
+        upload = scripted.begin(target, "key", 1)
+        with scripted.expecting(reason):
+            scripted.complete(upload, replica=replica)
+        with scripted.expecting(reason):
+            scripted.put(target, "key", replica=replica)
+        with scripted.expecting(reason):
+            scripted.delete(target, "key", replica=replica)
+
+
+def test_upload_is_aborted_only_with_its_bucket_and_key(scripted, bucket, versioned):
+    upload = scripted.begin(bucket, "key", 1)
+    for change in ({"bucket": versioned}, {"key": "other"}, {"upload": "other"}):
+        with scripted.expecting(Reason.NO_SUCH_UPLOAD):
+            scripted.apply(c.AbortUpload, **upload | change)
 
 
 def test_upload_with_a_newer_part_is_neither_completed_nor_expired(scripted, bucket):
@@ -338,7 +391,9 @@ def test_adopted_file_keeps_its_version_if_only_its_token_is_new(scripted, bucke
 def file_rename(scripted, bucket):
     """The common fields of the two commands that rename a file of a served folder."""
     source = scripted.put(bucket, "source", content=UPSTREAM)
-    command = scripted.command(RenameObject, bucket=bucket, source="source", key="key", seq=source.seq)
+    command = scripted.command(
+        RenameObject, bucket=bucket, source="source", key="key", seq=source.seq, token=b"t"
+    )
     return {"reservation": "rename", "command": command}
 
 
@@ -369,3 +424,5 @@ def test_renamed_file_keeps_its_old_row_only_if_both_names_exist(scripted, file_
     scripted.apply(CommitRename, **file_rename, content=UPSTREAM, keeps_source=keeps_source)
     assert [version.key for version in scripted.versions()] == keys
     assert scripted.rows("SELECT 1 FROM intents UNION SELECT 1 FROM garbage") == []
+    retry = scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
+    assert (retry is not None) == keeps_source
