@@ -339,6 +339,27 @@ def test_copied_range_keeps_exactly_the_blobs_that_it_covers(scripted, has_check
     assert scripted.data(scripted.complete(upload)).spans == spans
 
 
+@pytest.mark.parametrize("has_parts", [False, True])
+def test_concurrent_snapshots_each_get_their_own_bucket_at_their_own_moment(scripted, has_parts):
+    def write(bucket, key):
+        if has_parts:
+            return scripted.data(scripted.complete(scripted.begin(bucket, key, 1)))
+        return scripted.data(scripted.put(bucket, key))
+
+    first = scripted.bucket("first")
+    second = scripted.bucket("second")
+    expected = {}
+    for bucket, keys in [(first, "ab"), (second, "abcd"), (first, "abc")]:
+        data = [write(bucket, key) for key in keys]
+        expected[scripted.begin_copy(bucket)] = data
+    write(first, "b")
+    for snapshot, data in reversed(expected.items()):
+        scripted.finish_copy(snapshot, rows=3)
+        assert [scripted.data(kept) for kept in scripted.versions() if kept.bucket == snapshot] == data
+    assert scripted.rows("SELECT * FROM copied_keys") == []
+    scripted.collect_garbage()
+
+
 def test_snapshot_still_gets_replaced_objects_after_a_restart(scripted):
     version = scripted.put(scripted.bucket("b"), "key")
     data = scripted.data(version)

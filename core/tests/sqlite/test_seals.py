@@ -36,8 +36,8 @@ def store_of(engine: Any) -> Store:
     "damage",
     [
         "UPDATE current SET modified = modified + 1 WHERE key = CAST('bad' AS BLOB)",
-        pytest.param("DELETE FROM current WHERE key = CAST('bad' AS BLOB)", marks=pytest.mark.full),
-        pytest.param("DELETE FROM current_seals WHERE key = CAST('bad' AS BLOB)", marks=pytest.mark.full),
+        "DELETE FROM current WHERE key = CAST('bad' AS BLOB)",
+        "DELETE FROM current_seals WHERE key = CAST('bad' AS BLOB)",
     ],
 )
 async def test_no_worker_can_overwrite_delete_copy_or_rename_a_damaged_row(

@@ -206,6 +206,7 @@ def test_undo_needs_versioning_or_a_finished_snapshot_of_its_bucket(scripted, bu
 
 def test_command_for_the_latest_version_is_refused_after_a_newer_write(scripted, versioned):
     older = scripted.put(versioned, "key")
+    scripted.annotate(older, "note", latest=True)
     scripted.put(versioned, "key")
     with scripted.expecting(Reason.OBJECT_CHANGED):
         scripted.restore(older, latest=older.seq)

@@ -1,9 +1,10 @@
 """Blobs of ended processes are removed if they belong to no object, one round after they were found."""
 
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
-from bleepstore.storage import BackendFailed, StorageBackend
+from bleepstore.storage import BackendFailed, DiskUnavailable, StorageBackend
 from bleepstore.testing.memory import MemoryBackend
 from bleepstore.upkeep.cleanup import AbandonedWrites
 
@@ -78,6 +79,14 @@ async def test_blob_whose_row_arrives_after_the_first_round_is_kept(services, le
     await store.put(bucket, "key", blob="late")
     assert await writes.round(services) == 0
     assert (set(left.memory.blobs), left.names) == ({"late"}, [])
+
+
+async def test_abandoned_blob_on_a_missing_disk_stays_in_the_journal(services, left, monkeypatch):
+    monkeypatch.setattr(left, "delete", AsyncMock(side_effect=DiskUnavailable("not mounted")))
+    writes = AbandonedWrites()
+    left.leave("blob")
+    assert [await writes.round(services), await writes.round(services)] == [0, 0]
+    assert left.names == ["blob"]
 
 
 async def test_abandoned_blob_that_cannot_be_removed_is_retried_and_blocks_no_other(services, left, caplog):

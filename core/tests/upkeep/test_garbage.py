@@ -1,7 +1,11 @@
 """Blobs are removed if they belong to no object and are not being read."""
 
+from unittest.mock import AsyncMock
+
 import pytest
-from bleepstore.storage import Capabilities, Layout, TokenMismatch, Unavailable
+from bleepstore.metadata import MetadataDamaged
+from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
+from bleepstore.storage import Capabilities, Layout, ReadOnly, TokenMismatch, Unavailable
 from bleepstore.testing.memory import MemoryBackend
 from bleepstore.upkeep import cleanup
 from bleepstore.upkeep.cleanup import remove_garbage
@@ -86,6 +90,43 @@ async def test_blob_that_cannot_be_removed_is_retried_and_blocks_no_other(
     storage.stuck = ""
     assert await remove_garbage(services) == 1
     assert await store.garbage() == []
+
+
+async def test_garbage_of_read_only_storage_keeps_its_record(services, store, storage, put_blob, monkeypatch):
+    blob = await put_blob("key")
+    await put_blob("key")
+    monkeypatch.setattr(storage, "delete", AsyncMock(side_effect=ReadOnly("read-only")))
+    assert await remove_garbage(services) == 0
+    assert await store.garbage() == [blob]
+
+
+async def test_record_that_cannot_be_deleted_blocks_no_other(services, store, put_blob, monkeypatch):
+    blobs = [await put_blob("key") for _ in range(6)]
+    forget = store.engine.forget_garbage
+
+    async def forget_if_intact(command, **options):
+        if blobs[2] in command.blobs:
+            raise MetadataDamaged("garbage")
+        await forget(command, **options)
+
+    monkeypatch.setattr(store.engine, "forget_garbage", forget_if_intact)
+    assert await remove_garbage(services) == 4
+    assert await store.garbage() == [blobs[2]]
+
+
+async def test_large_annotation_of_a_deleted_object_is_purged_by_one_node(services_of, node, store, bucket):
+    for key in ("deleted", "kept"):
+        seq = (await store.put(bucket, key)).seq
+        value = Annotation(name="note", size=5000, etag="e", modified=1, blob=key)
+        await store.apply(
+            PutAnnotation, bucket=bucket.id, key=key, seq=seq, annotation=value, data=bytes(5000)
+        )
+    await store.delete(bucket, "deleted")
+    await remove_garbage(services_of(metadata=node))
+    assert await store.engine.inline_data("deleted")
+    await remove_garbage(services_of())
+    assert await store.engine.inline_data("deleted") is None
+    assert await store.engine.inline_data("kept")
 
 
 async def test_garbage_replaced_upstream_is_kept(services_of, store, bucket, put_blob):

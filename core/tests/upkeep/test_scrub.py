@@ -354,7 +354,6 @@ async def test_unreadable_metadata_ends_the_scrub(services_of, store, bucket, st
 # --- slices -------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.full
 async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
     scrub, services, storage, put, store, bucket, monkeypatch
 ):

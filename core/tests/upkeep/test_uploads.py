@@ -1,7 +1,9 @@
 """Wire trap 44: unfinished uploads expire with their parts, and completed objects stay."""
 
+from unittest.mock import AsyncMock
+
 import pytest
-from bleepstore.metadata import MetadataUnavailable, Reason, Refused
+from bleepstore.metadata import MetadataDamaged, MetadataUnavailable, Reason, Refused
 from bleepstore.metadata._renumbered_uploads import is_renumbered, note_renumbering
 from bleepstore.metadata.commands import AbortUpload, DeleteBucket
 from bleepstore.settings import Settings, UpkeepSettings
@@ -39,6 +41,38 @@ async def test_upload_expires_by_its_last_part(services, store, bucket):
         assert await expire_uploads(services) == 0
     store.now += 8 * DAY
     assert await expire_uploads(services) == 1
+
+
+async def test_upload_is_kept_while_its_rule_is_damaged_or_not_due(services, store, monkeypatch):
+    rules = (
+        b"all_storage_classes_128K\n"
+        b"<LifecycleConfiguration><Rule><ID>long</ID><Filter><Prefix>long</Prefix></Filter>"
+        b"<Status>Enabled</Status><AbortIncompleteMultipartUpload><DaysAfterInitiation>9"
+        b"</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>"
+    )
+    bucket = await store.make_bucket(documents={"lifecycle": rules})
+    upload = await store.begin(bucket, "long")
+    await store.begin(bucket, "other")
+    due = (upload.created // DAY + 10) * DAY
+    store.now = due - 1
+    with monkeypatch.context() as patch:
+        patch.setattr(store.engine, "bucket_document", AsyncMock(side_effect=MetadataDamaged("rules")))
+        assert await expire_uploads(services) == 0
+    store.now = due - 1
+    assert await expire_uploads(services) == 1
+    assert list((await store.uploads(bucket)).entries) == [upload]
+    store.now = due
+    assert await expire_uploads(services) == 1
+
+
+async def test_ageing_of_a_bucket_aborts_only_its_own_uploads(services, store, bucket, monkeypatch):
+    monkeypatch.setattr(cleanup, "BATCH", 2)
+    other = await store.make_bucket("other")
+    for holder in (other, bucket) * 3:
+        await store.begin(holder, "key")
+    store.now += 8 * DAY
+    assert await cleanup.expire_uploads_now(services, bucket, 0) == {"abort-upload": 3}
+    assert len((await store.uploads(other)).entries) == 3
 
 
 async def test_part_that_comes_before_the_abort_saves_the_upload(services, store, bucket, monkeypatch):

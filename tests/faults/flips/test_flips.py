@@ -77,7 +77,6 @@ def index_entry(flips: Flips, index: str, data: bytes) -> int:
     return place_of(flips.store.data / "metadata.db", index, data) + len(data)
 
 
-@pytest.mark.full
 def test_flipped_index_never_hides_or_replaces_the_version_null(flips: Flips) -> None:
     seq = index_entry(flips, "history_null", b"tmp/key")
     for at, bit in ((seq - 1, 0), *((seq, bit) for bit in range(7))):

@@ -90,7 +90,6 @@ def test_unfinished_and_removed_copies_are_dropped_with_their_references(salvage
     run("scrub", salvage.new)
 
 
-@pytest.mark.full
 def test_intact_store_keeps_its_snapshot_and_the_shared_blobs(salvage):
     before = all_rows(salvage.database)
     salvage.run(status=0)
@@ -125,7 +124,6 @@ def test_snapshot_does_not_go_to_a_bucket_of_another_account(salvage):
     assert salvage.snapshot(source) == OLD
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     "damage",
     ["attributes = 'Z'", "size = size + 1"],
@@ -155,7 +153,6 @@ def test_backup_gives_a_lost_row_to_both_buckets_that_have_its_seq(salvage):
     assert on_store(salvage.new, lambda store: store.read("photos")) == NEW
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("has_rows", [True, False])
 def test_fork_that_was_finished_after_the_backup_is_kept_if_it_has_its_own_rows(salvage, has_rows):
     async def finish(store):

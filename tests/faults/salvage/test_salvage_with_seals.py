@@ -30,7 +30,6 @@ from tests.support.cluster.cluster_nodes import client
 from tests.support.commands import run, run_command
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.full
 ONE_BIT, TWO_BITS = (0,), (0, 1)
 VALUES = {
     "current": "etag",
@@ -95,12 +94,14 @@ def assert_unchanged(salvage: Salvage) -> None:
     assert_sealed_and_clean(salvage)
 
 
+@pytest.mark.full
 def test_intact_store_has_no_finding(salvage: Salvage) -> None:
     salvage.run(status=0)
     assert salvage.findings == []
     assert_unchanged(salvage)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("columns", "bit"), [(VALUES, 0), (VALUES, 7), (KEYS, 4)])
 def test_one_flipped_bit_is_corrected_without_backup(
     salvage: Salvage, columns: dict[str, str], bit: int
@@ -113,6 +114,7 @@ def test_one_flipped_bit_is_corrected_without_backup(
     assert_unchanged(salvage)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("columns", [VALUES, KEYS])
 def test_backup_row_that_matches_the_seal_is_no_loss(salvage: Salvage, columns: dict[str, str]) -> None:
     flip_first_rows(salvage, columns, TWO_BITS)
@@ -121,6 +123,7 @@ def test_backup_row_that_matches_the_seal_is_no_loss(salvage: Salvage, columns: 
     assert_unchanged(salvage)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("columns", [VALUES, KEYS])
 def test_damaged_rows_without_backup_are_named_and_not_kept(
     salvage: Salvage, columns: dict[str, str]
@@ -158,6 +161,7 @@ def test_damaged_seal_keeps_its_row(salvage: Salvage, columns: dict[str, str], b
     assert_unchanged(salvage)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("damage", ["tables", "sectors", "roots"])
 def test_lost_pages_of_seals_cost_no_row(salvage: Salvage, damage: str) -> None:
     for table in (f"{name}_seals" for name in SEALED):
@@ -173,6 +177,7 @@ def test_lost_pages_of_seals_cost_no_row(salvage: Salvage, damage: str) -> None:
     assert_unchanged(salvage)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("tables", [("current",), ("current_seals",), ("current", "current_seals")])
 def test_leaves_at_wrong_places_cost_no_row(salvage: Salvage, tables: tuple[str, ...]) -> None:
     for table in tables:
@@ -212,6 +217,7 @@ def test_replaced_object_of_the_backup_is_not_used(salvage: Salvage) -> None:
     assert not salvage.unexpected()
 
 
+@pytest.mark.full
 def test_flipped_counter_is_no_loss(salvage: Salvage) -> None:
     usage = next(row for row in salvage.before["usage"] if row["objects"] > 1 and row["bytes"] > 2**16)
     size = usage["bytes"].to_bytes(usage["bytes"].bit_length() // 8 + 1)
@@ -242,6 +248,7 @@ def test_versions_that_have_moved_since_the_backup_are_certain(tmp_path: Path) -
     assert (after["current"], after["history"]) == (before["current"], before["history"])
 
 
+@pytest.mark.full
 def test_random_damages_give_no_changed_name(sample: SampleStore, tmp_path: Path) -> None:
     damages = Damages(sample, tmp_path)
     assert [failure for seed in range(5) for failure in damages.run(seed)] == []

@@ -86,7 +86,6 @@ def test_random_damages_are_reported_and_give_no_wrong_byte(sample: SampleStore,
     assert damages.totals["objects with the right bytes"] > 1000
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("statement", "finding"),
     [
@@ -157,7 +156,6 @@ def test_swapped_pages_cost_nothing(salvage: Salvage) -> None:
     assert not (salvage.new / "status").exists()
 
 
-@pytest.mark.full
 def test_free_page_in_the_place_of_a_leaf_brings_no_deleted_row_back(salvage: Salvage) -> None:
     content, leaves = salvage.database.read_bytes(), leaves_of(salvage.database, "current")
     pages = {at // PAGE + 1: content[at : at + PAGE] for at in range(0, len(content), PAGE)}
@@ -177,7 +175,6 @@ def commit_to_log(salvage: Salvage, *numbers: int) -> Path:
         return Path(shutil.copy(f"{copy}-wal", salvage.data))
 
 
-@pytest.mark.full
 def test_log_is_read_up_to_its_last_complete_commit(salvage: Salvage) -> None:
     log = commit_to_log(salvage, 10, 110, 210)
     log.write_bytes(log.read_bytes()[:-100])
@@ -243,7 +240,6 @@ def test_versions_with_lost_locks_get_a_legal_hold(salvage: Salvage) -> None:
     assert held >= {row["seq"] for row in salvage.before["locks"]} != set()
 
 
-@pytest.mark.full
 def test_lock_with_a_changed_key_is_attached_again(salvage: Salvage) -> None:
     change(salvage.database, "UPDATE locks SET key = CAST(key || 'x' AS BLOB)")
     salvage.run()
@@ -265,7 +261,6 @@ def test_lost_latest_version_does_not_expose_an_older_one(salvage: Salvage) -> N
     assert not salvage.unexpected()
 
 
-@pytest.mark.full
 def test_lost_data_keys_and_small_objects_come_from_the_backup(salvage: Salvage) -> None:
     salvage.zero_table("keys")
     zero_page(salvage.database, leaves_of(salvage.database, "inline")[0])
@@ -286,7 +281,6 @@ def test_objects_whose_data_key_is_lost_are_listed(salvage: Salvage) -> None:
     assert not salvage.unexpected()
 
 
-@pytest.mark.full
 def test_damaged_file_is_replaced_from_the_backup_or_listed(salvage: Salvage) -> None:
     row = next(row for row in salvage.before["current"] if row["blob"] and not row["inline"])
     file = salvage.data / "objects" / "blobs" / row["blob"][-2:] / row["blob"]

@@ -294,7 +294,6 @@ def test_blobs_of_rows_that_were_lost_come_back_with_them(store: Store) -> None:
     assert read(store.s3, "newer") == body_of("newer", MIB)
 
 
-@pytest.mark.full
 def test_leftovers_of_a_killed_server_are_no_strangers(store: Store) -> None:
     """Upkeep removes it: its name is in the journal of the dead."""
     store.server.start()

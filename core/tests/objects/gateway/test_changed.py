@@ -12,6 +12,8 @@ import pytest
 from bleepstore.access import Decision
 from bleepstore.exchange import Access
 from bleepstore.http.dates import parse_http_date
+from bleepstore.metadata import Refused
+from bleepstore.metadata.commands import DeleteObject
 from bleepstore.storage import TokenMismatch
 from bleepstore.testing.memory_upstream import Upstream
 
@@ -275,6 +277,17 @@ async def test_condition_of_a_delete_is_decided_on_the_changed_object(server):
     server.upstream.put("bucket", "key", b"theirs")
     assert (await server.send("DELETE", "/bucket/key", if_match=etag)).status == 412
     assert await server.get("/bucket/key") == b"theirs"
+
+
+async def test_delete_by_date_keeps_an_object_that_was_written_again_with_the_same_bytes(server):
+    await server.put("/bucket/key", b"same")
+    row = await server.row("key")
+    server.upstream.put("bucket", "key", b"same", modified=row.modified + 3_600_000)
+    match = {"modified": row.modified // 1000}
+    command = DeleteObject(**server.services.stamp(), bucket=row.bucket, key="key", match=match)
+    with pytest.raises(Refused):
+        await server.gateway.delete(await server.bucket(), command)
+    assert await server.get("/bucket/key") == b"same"
 
 
 async def test_delete_after_a_foreign_delete_succeeds(server):

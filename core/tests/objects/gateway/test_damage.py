@@ -83,7 +83,7 @@ async def test_damaged_multipart_object_is_compared_with_the_checksums_of_its_pa
     await assert_noticed(server, LARGE * 2 + b"the end", caplog)
 
 
-@pytest.mark.full
+@pytest.mark.ci
 @pytest.mark.parametrize("upstream", [Upstream(content_tokens=True)], ids=["ETags"])
 async def test_damaged_object_is_noticed_after_others_wrote_the_same_parts_again(server, caplog, upstream):
     """The new row has no parts, so it keeps the checksum that was combined from the old parts."""

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from bleepstore.access import Decision
+from bleepstore.metadata.commands import Reserve
 from bleepstore.objects.gateway import engines, writes
 from bleepstore.storage import TokenMismatch, Unavailable
 from bleepstore.testing.memory_upstream import Upstream
@@ -231,6 +232,35 @@ async def test_late_write_records_its_own_acl(reader, writer, kind, is_adopted):
     assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 403
     assert await reader.get("/bucket/key") == b"new"
     assert await reader.intents() == []
+
+
+async def test_late_delete_is_not_acknowledged_while_its_row_exists(reader, writer):
+    deletion = await stall(writer, "delete", "DELETE", "/bucket/key")
+    await release_as_expired(reader)
+    assert (await deletion.finish()).status == 500
+    assert (await reader.send("GET", "/bucket/key")).status == 404
+
+
+async def test_late_write_keeps_the_row_of_a_write_that_overtakes_it(reader, writer):
+    write = await stall_write(writer, "put", "publish")
+    await release_as_expired(reader)
+    apply = writer.engine.apply
+
+    async def overtake(command: Any) -> Any:
+        if isinstance(command, Reserve):
+            await reader.put("/bucket/key", b"later", **PUBLIC)
+        return await apply(command)
+
+    writer.engine.apply = overtake
+    assert (await write.finish()).status == 500
+    assert await reader.intents() == []
+    assert await reader.get("/bucket/key", **STRANGER) == b"later"
+
+
+async def test_upkeep_keeps_the_intent_of_a_write_of_its_own_process(reader):
+    write = await stall_write(reader, "put", "publish")
+    assert await reader.services.objects.recover() == 0
+    assert (await write.finish()).status == 200
 
 
 async def test_write_that_stalled_before_its_publication_is_given_up(reader, writer, monkeypatch):

@@ -55,7 +55,6 @@ async def test_one_of_many_concurrent_creators_succeeds(launch):
     await agree(servers[0])
 
 
-@pytest.mark.full
 async def test_concurrent_writes_and_deletes_leave_metadata_and_upstream_equal(launch):
     servers = [await launch(), await launch()]
     for _ in range(5):
