@@ -8,6 +8,7 @@ from bleepstore.metadata import MetadataDamaged, Reason
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.replication import Replica
+from bleepstore.metadata.watch_commands import WatchBucket
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata.kit_store import START, Store, refused
 
@@ -125,3 +126,12 @@ async def test_bucket_whose_damaged_name_looks_dropped_keeps_its_rows(store, for
     with pytest.raises(MetadataDamaged):
         await store.apply(DropRows, target=fork.id, rows=100)
     assert await store.garbage() == []
+
+
+async def test_dropped_fork_is_announced_to_caches_and_watchers(store, fork):
+    await store.apply(WatchBucket, bucket=fork.id, watcher="client", cursor=None, until=2 * START)
+    await store.make_bucket("last-change")
+    before = store.engine.iam_seq
+    await store.apply(DropBucket, target=fork.id)
+    assert store.engine.iam_seq > before
+    assert await store.engine.watch_reads.last_number(fork.id, "client") is None

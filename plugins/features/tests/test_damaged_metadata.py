@@ -232,3 +232,17 @@ async def test_flips_in_the_file_make_no_task_fail_or_delete_more(
         content[start + rng.randrange(first_cell, size)] ^= 1 << rng.randrange(8)
         assert await removed_blobs(content) <= expected
     await store.open()
+
+
+async def test_lifecycle_keeps_damaged_version_on_a_later_page(services, store, bucket, sql, monkeypatch):
+    monkeypatch.setattr(stored_rules, "PAGE", 1)
+    await enable_versioning(store, bucket)
+    older = shapes.NoncurrentVersionExpiration(noncurrent_days=1, newer_noncurrent_versions=1)
+    await put_rule(store, bucket, {"noncurrent_version_expiration": older})
+    await store.put(bucket, "a", blob="newest-older")
+    await store.delete(bucket, "a")
+    await store.put(bucket, "a")
+    store.now += 9 * DAY
+    sql("UPDATE history SET marker = 0 WHERE marker")
+    await Lifecycle().round(services)
+    assert await store.garbage() == []

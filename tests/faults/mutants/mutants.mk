@@ -5,7 +5,8 @@ MUTANTS_VENV := $(VENV)/mutants
 MUTANTS_SELECTION = $(AREA:%=--area %) $(if $(ONLY),--only '$(ONLY)') $(if $(TESTS),--tests $(TESTS))
 
 $(MUTANTS_VENV)/.installed: tests/faults/mutants/requirements.txt $(VENV)/.tests
-	$(call python_environment,$(MUTANTS_VENV),-c constraints.txt -r requirements-test.txt -r $< \
+	$(BIN)/python -m venv --clear --without-pip $(MUTANTS_VENV)
+	$(call install,$(MUTANTS_VENV)/bin/python,-c constraints.txt -r requirements-test.txt -r $< \
 		-e ./core $(DEFAULT_PLUGINS:%=-e ./%) $(PLUGINS:%=-e ./%))
 	@touch $@
 

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 from bleepstore import xml
 from bleepstore.client import job_requests
-from bleepstore.metadata import Attributes, ObjectProperties
+from bleepstore.metadata import Attributes, MetadataDamaged, ObjectProperties
 from bleepstore.metadata.job_records import JobTask
 from bleepstore.terminal import CommandFailed
 from bleepstore.testing.metadata.kit_store import OWNER
@@ -138,3 +138,12 @@ def test_unclear_line_of_a_manifest_names_no_object(line):
     parsed = parse_line(line, "Line 1", ("Bucket", "Key"))
     assert parsed.problem
     assert not parsed.bucket
+
+
+async def test_damage_selects_no_key_outside_of_the_prefix(services, selected, store, bucket, monkeypatch):
+    """Damaged keys inside of it get a task, which fails and so appears in the report."""
+    monkeypatch.setattr(store.engine, "list_objects", AsyncMock(return_value=await store.listing(bucket)))
+    monkeypatch.setattr(store.engine, "object", AsyncMock(side_effect=MetadataDamaged("current")))
+    generator = generator_of(parse("s3://bucket/b/")).s3_job_manifest_generator
+    tasks = manifest_generator.ManifestGenerator(generator).tasks(services, AsyncMock(), "")
+    assert [task.key async for task in tasks if task] == ["b/3.log"]

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.metadata import MetadataDamaged, ObjectProperties
-from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
 from bleepstore.metadata.replication import FAILED, REPLICATION
 from bleepstore.metadata.replication_commands import RecordAttempt, WalkExisting
@@ -294,19 +294,61 @@ async def test_part_that_arrives_before_the_abort_saves_the_upload(services, sto
     assert await bucket.uploads() == ["k"]
 
 
-@pytest.mark.parametrize("end", ["completed", "aborted"])
+@pytest.mark.parametrize("end", ["completed", "aborted", "bucket deleted"])
 async def test_upload_that_ends_after_its_listing_is_left_alone(store, bucket, monkeypatch, end):
     await bucket.set_rules(ABORT)
     upload = await store.begin_with_parts(bucket.record, "k")
 
     async def outdated_listing(*_):
+        if end == "completed":
+            await store.complete(bucket.record, upload, (1, 1))
+        elif end == "aborted":
+            await store.abort(upload)
+        else:
+            await store.apply(DeleteBucket, bucket=bucket.record.id)
         yield upload
 
     monkeypatch.setattr(task, "uploads", outdated_listing)
-    if end == "completed":
-        await store.complete(bucket.record, upload, (1, 1))
-    else:
-        await store.abort(upload)
-    before = await store.engine.upload("bucket", "k", upload.id)
     await bucket.expire()
-    assert await store.engine.upload("bucket", "k", upload.id) == before
+    # The record of a completed upload answers a client that repeats its request.
+    _, record = await store.engine.upload("bucket", "k", upload.id)
+    assert (record is not None) == (end == "completed")
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        "<Transition><Days>2</Days><StorageClass>GLACIER</StorageClass></Transition>",
+        "<Transition><Date>2026-01-05T00:00:00Z</Date><StorageClass>GLACIER</StorageClass></Transition>",
+        "<NoncurrentVersionTransition><NoncurrentDays>2</NoncurrentDays><StorageClass>GLACIER</StorageClass>"
+        "</NoncurrentVersionTransition>",
+    ],
+    ids=["days", "date", "older"],
+)
+async def test_version_is_not_archived_before_its_time(bucket, store, rule):
+    await bucket.set_rules(rule)
+    written = [await store.put(bucket.record, "k", size=200_000) for _ in range(2)]
+    for time, archived in ((DUE - 1, 0), (DUE, 1)):
+        await bucket.expire(time)
+        records = [await store.find(bucket.record, "k", write.version) for write in written]
+        assert [record.attributes.storage_class for record in records].count("GLACIER") == archived
+
+
+async def test_bucket_is_spared_if_its_rules_are_deleted_before_its_turn(
+    services, store, bucket, monkeypatch
+):
+    second = Bucket(services, store, await store.make_bucket("second"))
+    third = Bucket(services, store, await store.make_bucket("third"))
+    for each in (bucket, second, third):
+        await each.set_rules(EXPIRE)
+        await each.write("k", "1")
+    remove = services.objects.remove
+
+    async def delete_rules_and_remove(*arguments):
+        await store.apply(PutBucketDocument, bucket=second.record.id, name=LIFECYCLE, body=None)
+        return await remove(*arguments)
+
+    monkeypatch.setattr(services.objects, "remove", delete_rules_and_remove)
+    await bucket.expire()
+    assert await second.history("k") == "1"
+    assert await third.history("k") == ""

@@ -5,6 +5,7 @@ from bleepstore import xml
 from bleepstore.metadata.commands import LockVersion, PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
 from bleepstore.upkeep.keep_deleted import keep_deleted, kept_days
+from bleepstore.upkeep.stored_rules import stored_rules
 from bleepstore.xml.shapes import (
     LifecycleConfiguration,
     LifecycleExpiration,
@@ -204,3 +205,25 @@ async def test_interrupted_change_is_completed_by_the_next_one(services, bucket,
     assert await document("versioning") == b"Enabled"
     await keep(None)
     assert await document("versioning") == b"Suspended"
+
+
+async def test_rule_ends_at_once_if_a_client_enables_versioning(store, bucket, keep, put_document):
+    """A walk that is in progress reads the rules again before it deletes."""
+    await keep(3)
+    await keep(None)
+    await put_document("versioning", b"Enabled")
+    assert await stored_rules(store.engine, bucket.id) is None
+    assert await stored_rules(store.engine, bucket.id, ended=True) is not None
+
+
+@pytest.mark.parametrize(("between", "expected"), [("nothing", b"Suspended"), ("client", b"Enabled")])
+async def test_second_setting_suspends_only_the_versioning_that_it_enabled(
+    keep, document, put_document, between, expected
+):
+    await keep(10)
+    if between == "client":
+        await keep(None)
+        await put_document("versioning", b"Enabled")
+    await keep(20)
+    await keep(None)
+    assert await document("versioning") == expected

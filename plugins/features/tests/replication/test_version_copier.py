@@ -5,11 +5,13 @@ from unittest.mock import AsyncMock
 
 import pytest
 from bleepstore.client import ClientError, Object
+from bleepstore.metadata import Attributes, ObjectProperties
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_commands import WalkExisting
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.s3 import replica_protocol
+from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore_features.replication.destination import Destination
 from bleepstore_features.replication.version_copier import VersionCopier
 from bleepstore_features.replication.version_upload import SOURCE_VERSION
@@ -60,8 +62,8 @@ class Source:
         assert not await self.queue()
         return (await self.reads.copy(self.bucket.id, "far", "k", queued.seq)).version
 
-    async def fail_once(self) -> None:
-        self.client.request.side_effect = ClientError(503, "SlowDown", "")
+    async def fail_once(self, status: int = 503, code: str = "SlowDown") -> None:
+        self.client.request.side_effect = ClientError(status, code, "")
         with pytest.raises(ClientError):
             await self.copy()
         self.client.request.side_effect = None
@@ -133,9 +135,32 @@ async def test_retry_accepts_only_the_copy_of_its_own_attempt(source, store, lis
     assert await source.copy() == recorded
 
 
+async def test_retry_sends_a_marker_again_if_the_target_has_no_version(source, store):
+    await store.delete(source.bucket, "k")
+    await source.fail_once()
+    source.client.list_versions.return_value.objects = []
+    assert await source.copy() == "sent"
+
+
 async def test_marker_at_the_target_counts_as_the_copy_of_only_one_marker(source, store):
     source.list_at_target(is_delete_marker=True)
     for recorded in ("listed", "sent"):
         await store.delete(source.bucket, "k")
         await source.fail_once()
         assert await source.copy() == recorded
+
+
+async def test_marker_that_the_target_refused_is_sent_again(source, store):
+    await store.delete(source.bucket, "k")
+    await source.fail_once(403, "AccessDenied")
+    source.list_at_target(is_delete_marker=True)
+    assert await source.copy() == "sent"
+
+
+@pytest.mark.parametrize(("etag", "recorded"), [("ours", "listed"), ("other", "sent")])
+async def test_retry_compares_the_etag_if_the_metadata_has_no_space_for_an_id(source, store, etag, recorded):
+    properties = ObjectProperties(owner=OWNER, attributes=Attributes(metadata={"full": "x" * 2040}))
+    await store.put(source.bucket, "k", size=0, etag="ours", properties=properties)
+    await source.fail_once()
+    source.list_at_target(etag=etag)
+    assert await source.copy() == recorded

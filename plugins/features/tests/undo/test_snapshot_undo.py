@@ -1,10 +1,12 @@
 """An undo to a snapshot, and the comparison of a bucket with it, on a real engine."""
 
 import random
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
-from bleepstore.metadata import Attributes, Encryption, ObjectProperties, Reason
+from bleepstore.metadata import Attributes, Encryption, MetadataDamaged, ObjectProperties, Reason
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.encryption import SSE_C, SSE_S3
@@ -325,3 +327,36 @@ async def test_undo_after_random_writes_gives_the_snapshot_and_the_planned_usage
         ]
         assert growth == [sum(difference[column] for difference in page.keys) for column in (1, 2, 3)]
     assert await store.engine.is_counted(bucket)
+
+
+async def test_damaged_annotation_does_not_make_an_object_look_kept(scene, store, bucket, tmp_path):
+    await scene.put("k")
+    await scene.annotate("k", etag="old")
+    monday = await scene.snapshot()
+    await scene.annotate("k", etag="new")
+    with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as database:
+        database.execute("UPDATE annotations SET etag = 'new'")
+    with pytest.raises(MetadataDamaged):
+        await store.delete(bucket, "k", kept_in=monday.bucket.id)
+    assert await store.find(bucket, "k")
+
+
+async def test_older_null_version_does_not_stop_an_undo_with_versioning(scene, store, bucket):
+    await scene.put("k")
+    monday = await scene.snapshot()
+    await scene.set_versioning(ENABLED)
+    await scene.put("k")
+    assert (await scene.undo(monday)).restored == 1
+    assert await store.find(bucket, "k", "null")
+
+
+@pytest.mark.parametrize(("written", "is_enough"), [("", True), ("ab", True), ("abd", False), ("c", False)])
+async def test_earlier_snapshot_is_reused_only_if_it_has_each_object_to_replace(scene, written, is_enough):
+    """The first run has restored ``a`` and ``b`` if they are in ``written``. Clients wrote the other keys."""
+    await scene.put(*"abcd", etag="monday")
+    monday = await scene.snapshot()
+    await scene.put(*"abcd", etag="tuesday")
+    undo, _, kept = await scene.begin(monday)
+    for key in written:
+        await scene.put(key, etag="monday" if key in "ab" else "wednesday")
+    assert await undo.use_snapshot(kept) == is_enough
