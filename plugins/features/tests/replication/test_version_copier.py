@@ -113,6 +113,8 @@ async def test_error_of_a_bleepstore_counts_as_a_copy_only_if_the_replica_exists
     await source.fail_once()
     source.client.request.side_effect = ClientError(409, replica_protocol.EXISTS, "")
     assert await source.copy() == written.version
+    headers = source.client.request.await_args.args[3]
+    assert written.etag in headers[replica_protocol.REPLICA]
 
 
 @pytest.mark.parametrize(

@@ -134,13 +134,15 @@ async def test_object_stays_from_the_moment_when_a_rule_could_remove_its_predece
         b"<NoncurrentDays>2</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>"
     )
     bucket = await store.make_bucket(documents={**VERSIONED, LIFECYCLE: rules})
+    await write(store, bucket, "a-old", "1")
     undo = Undo(services, bucket, store.now, "", allow, None)
+    await write(store, bucket, "a-old", "x")
     await write(store, bucket, "a", "1")
     await write(store, bucket, "b", "1")
     store.now += DAY
     await write(store, bucket, "a", "12")
     store.now = store.now // DAY * DAY + 2 * DAY - 1
-    assert await undo.plan() == Changes(deleted=2)
+    assert await undo.plan() == Changes(deleted=2, restored=1, bytes=10)
     store.now += 1
     await undo.run()
-    assert list(await contents(store, bucket)) == ["a"]
+    assert list(await contents(store, bucket)) == ["a", "a-old"]
