@@ -23,7 +23,7 @@ EXPIRE = {"expiration": shapes.LifecycleExpiration(days=3)}
 TIDY = {
     "expiration": shapes.LifecycleExpiration(expired_object_delete_marker=True),
     "noncurrent_version_expiration": shapes.NoncurrentVersionExpiration(
-        noncurrent_days=1, newer_noncurrent_versions=1
+        noncurrent_days=1
     ),
 }
 ABORT = {"abort_incomplete_multipart_upload": shapes.AbortIncompleteMultipartUpload(days_after_initiation=3)}
@@ -234,15 +234,21 @@ async def test_flips_in_the_file_make_no_task_fail_or_delete_more(
     await store.open()
 
 
-async def test_lifecycle_keeps_damaged_version_on_a_later_page(services, store, bucket, sql, monkeypatch):
+async def test_lifecycle_leaves_a_key_that_is_damaged_between_pages(services, store, bucket, sql, monkeypatch):
     monkeypatch.setattr(stored_rules, "PAGE", 1)
     await enable_versioning(store, bucket)
     older = shapes.NoncurrentVersionExpiration(noncurrent_days=1, newer_noncurrent_versions=1)
     await put_rule(store, bucket, {"noncurrent_version_expiration": older})
-    await store.put(bucket, "a", blob="newest-older")
-    await store.delete(bucket, "a")
-    await store.put(bucket, "a")
+    for _ in range(4):
+        await store.put(bucket, "a")
+    read_page = store.engine.aged_versions
+
+    async def damage_after_a_page(*arguments, **options):
+        page = await read_page(*arguments, **options)
+        sql("UPDATE history SET size = 11 WHERE blob = 'blob-3'")
+        return page
+
+    monkeypatch.setattr(store.engine, "aged_versions", damage_after_a_page)
     store.now += 9 * DAY
-    sql("UPDATE history SET marker = 0 WHERE marker")
     await Lifecycle().round(services)
     assert await store.garbage() == []

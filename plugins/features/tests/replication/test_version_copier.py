@@ -109,10 +109,11 @@ async def test_version_that_is_deleted_while_queued_deletes_nothing_at_the_targe
 
 async def test_error_of_a_bleepstore_counts_as_a_copy_only_if_the_replica_exists(source, store):
     source.destination.identify("there")
-    written = await store.put(source.bucket, "k", size=0)
+    written = await store.put(source.bucket, "k", size=0, etag="e" * 32 + "-1")
     await source.fail_once()
     source.client.request.side_effect = ClientError(409, replica_protocol.EXISTS, "")
     assert await source.copy() == written.version
+    # The target cannot compute the ETag of a multipart object from its bytes.
     headers = source.client.request.await_args.args[3]
     assert written.etag in headers[replica_protocol.REPLICA]
 
