@@ -141,3 +141,13 @@ async def test_creation_and_removal_of_a_bucket_are_durable(share, synced):
     assert synced.exists(share.root / "new")
     await share.backend.delete_bucket("new")
     assert not synced.exists(share.root / "new")
+
+
+async def test_put_also_syncs_the_date_and_the_permissions(share, monkeypatch):
+    """fdatasync(2) may leave them out. After a power failure, the file would then seem to be edited."""
+    await share.put("first")
+    data_syncs = []
+    monkeypatch.setattr(os, "fdatasync", data_syncs.append, raising=False)
+    monkeypatch.setattr(share.backend.folder.mounts.identity, "note_change", lambda: None)
+    await share.put("second")
+    assert not data_syncs

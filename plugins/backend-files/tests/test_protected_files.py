@@ -5,7 +5,7 @@ import os
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.storage import BlobMissing, Target, TokenMismatch, Unavailable
+from bleepstore.storage import BlobMissing, Target, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore_backend_files import drafts, exclusive_rename, renaming
 from bleepstore_backend_files.states import has_same_bytes
@@ -34,7 +34,9 @@ def test_token_matches_only_if_the_bytes_are_unchanged(recorded, is_same):
     assert has_same_bytes(recorded, "1-2-3-4+5.6.7.1") == is_same
 
 
-@pytest.mark.parametrize("operation", ["put", "small put", "delete", "rename from", "rename onto", "park"])
+@pytest.mark.parametrize(
+    "operation", ["put", "small put", "copy", "delete", "rename from", "rename onto", "park"]
+)
 async def test_edited_file_is_not_replaced_moved_or_deleted(share, operation):
     outdated = await share.put("file")
     other = await share.put("other")
@@ -44,7 +46,15 @@ async def test_edited_file_is_not_replaced_moved_or_deleted(share, operation):
         async with share.sealed("file", size=size) as staged:
             await staged.publish(expect=outdated.token)
 
+    async def copy():
+        staged = await share.backend.stage_copy("0" * 32, other, Target(bucket="b", key="file"))
+        try:
+            await staged.publish(expect=outdated.token)
+        finally:
+            await staged.discard()
+
     operations = {
+        "copy": copy,
         "put": lambda: put(None),
         "small put": lambda: put(4),
         "delete": lambda: share.backend.delete("b/file", token=outdated.token),
@@ -203,3 +213,66 @@ async def test_draft_is_removed_only_if_no_write_can_use_it(share, monkeypatch, 
         monkeypatch.setattr("fcntl.flock", refuse(errno.ENOSYS))
     await share.backend.abandoned()
     assert draft.exists() != is_removed
+
+
+async def test_delete_with_the_token_for_any_state_removes_the_file(share):
+    share.write("file")
+    await share.backend.delete("b/file", token=share.backend.any_token)
+    assert share.names() == []
+
+
+async def test_delete_is_not_acknowledged_if_the_folder_has_just_been_unmounted(share, monkeypatch):
+    def unmount(_):
+        share.root.rename(share.root.with_name("away"))
+        share.root.mkdir()
+
+    blob = await share.put("file")
+    monkeypatch.setattr(share.backend.folder, "allow_change", unmount)
+    with pytest.raises(Unavailable):
+        await share.backend.delete(blob.name, token=blob.token)
+
+
+async def test_copy_onto_itself_succeeds_if_the_file_is_unchanged(share):
+    blob = await share.put("file", b"ours")
+    staged = await share.backend.stage_copy("0" * 32, blob, Target(bucket="b", key="file"))
+    assert await share.read(await staged.publish(expect=blob.token)) == b"ours"
+    await staged.settle()
+
+
+@pytest.mark.parametrize("has_other_link", [False, True])
+async def test_rename_onto_the_same_entry_does_not_delete_it(share, has_other_link):
+    """Two keys have one entry if a folder is mounted twice."""
+    path = share.write("file")
+    if has_other_link:
+        (share.bucket / "other").hardlink_to(path)
+    blob = await share.blob("file")
+    with pytest.raises(Unsupported):
+        await share.backend.rename(blob, blob.name, expect=blob.token)
+    assert path.exists()
+
+
+async def test_rename_onto_a_hard_link_in_another_folder_removes_the_source(share):
+    (share.bucket / "file").hardlink_to(share.write("folder/file"))
+    blob = await share.blob("file")
+    await share.backend.rename(blob, "b/folder/file", expect=blob.token)
+    assert share.names() == ["folder", "folder/file"]
+
+
+async def test_refused_rename_onto_a_folder_keeps_its_empty_folders(share):
+    share.write("folder/file")
+    (share.bucket / "folder/empty").mkdir()
+    with pytest.raises(Unsupported):
+        await share.backend.rename(await share.put("source"), "b/folder", expect="")
+    assert (share.bucket / "folder/empty").exists()
+
+
+async def test_link_or_pipe_among_the_drafts_is_not_removed(share, monkeypatch):
+    await share.put("file")
+    link = share.bucket / ".bleepstore-tmp" / ("a" * 32)
+    link.symlink_to("../file")
+    pipe = link.with_name("c" * 32)
+    os.mkfifo(pipe)
+    monkeypatch.setattr(drafts, "GRACE", -1)
+    await share.backend.abandoned()
+    assert link.exists()
+    assert pipe.exists()

@@ -2,12 +2,14 @@
 
 import os
 import secrets
+import shutil
 from unittest.mock import AsyncMock
 
 import pytest
 from bleepstore.pacer import Pacer
 from bleepstore_backend_local.blobs.file_removal import FileRemover
-from bleepstore_backend_local.disks.moving import drain, open_files
+from bleepstore_backend_local.blobs.format import BLOCK
+from bleepstore_backend_local.disks.moving import drain, file_move, open_files
 from bleepstore_backend_local.disks.moving.open_files import NewCopy
 
 from tests.support.waiting import async_wait_for
@@ -129,3 +131,19 @@ async def test_batch_with_damaged_earlier_copy_keeps_the_good_content(store, sma
     store.storage.path(small[1].name).write_bytes(b"damaged")
     await store.start()
     await assert_moved(store, read, small)
+
+
+async def test_intact_earlier_copy_replaces_only_its_own_source_in_a_batch(store, small, read):
+    name = small[2].name
+    shutil.copy(store.second / "blobs/02" / name, store.storage.path(name))
+    await store.start()
+    await assert_moved(store, read, small)
+
+
+async def test_batch_moves_all_files_if_the_pieces_have_become_smaller(store, small, monkeypatch):
+    monkeypatch.setattr(file_move, "piece_size", lambda _: BLOCK)
+    for path in store.files():
+        path.write_bytes(bytes(BLOCK))
+    await store.start()
+    assert [store.storage.path(blob.name).read_bytes() for blob in small] == [bytes(BLOCK)] * len(small)
+    assert store.progress.failed_files == 0

@@ -42,6 +42,8 @@ async def test_disk_is_forgotten_only_without_blobs_and_keeps_its_files(root, st
     assert forget_if_empty(root, disk) == is_forgotten
     assert read_list(root) == expected
     assert (folder / place / BLOB).exists()
+    assert (folder / "disk-id").exists() != is_forgotten
+    assert forget_if_empty(root, disk) == is_forgotten
 
 
 @pytest.mark.parametrize("state", ["active", "draining", "drained"])
@@ -84,5 +86,7 @@ async def test_only_the_named_dead_disk_is_given_up_and_only_with_a_current_list
     unmount(third)
     with pytest.raises(BackendFailed):
         forget_missing(root, [dead], outdated, [dead, away])
+    with pytest.raises(BackendFailed):
+        forget_missing(root, [dead], read_list(root), [dead])
     forget_missing(root, [dead], read_list(root), [dead, away])
     assert [disk.id for disk in read_list(root)] == ["first", away]

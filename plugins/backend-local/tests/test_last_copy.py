@@ -1,5 +1,6 @@
 """A move or a scrub removes a file only if another disk has a durable and intact copy."""
 
+import asyncio
 import errno
 import os
 import shutil
@@ -90,7 +91,7 @@ async def test_failed_sync_keeps_the_source(store, storage, monkeypatch, failing
 
 
 @pytest.mark.parametrize("fault", ["first block", "last block", "trailer", "truncated", "empty"])
-async def test_damaged_earlier_copy_is_quarantined_and_not_used(store, fault):
+async def test_damaged_earlier_copy_is_quarantined_and_not_used(store, monkeypatch, fault):
     content = store.source.read_bytes()
     store.copy.write_bytes(content)
     offsets = {"first block": 0, "last block": len(DATA) - 6, "trailer": len(content) - 6}
@@ -99,9 +100,10 @@ async def test_damaged_earlier_copy_is_quarantined_and_not_used(store, fault):
         damage(store.copy, offsets[fault])
     else:
         os.truncate(store.copy, lengths[fault])
+    synced = SyncedFiles(monkeypatch, store.root)
     await move_once(store)
     assert store.copy.read_bytes() == content
-    assert (store.root / "quarantine" / store.blob.name).exists()
+    assert synced.exists(store.root / "quarantine" / store.blob.name)
 
 
 async def test_intact_earlier_copy_replaces_a_damaged_source(store, read):
@@ -213,3 +215,21 @@ async def test_quarantine_keeps_the_intact_copy(store, storage, damaged, intact,
             await storage.verify(store.blob)
     await storage.set_aside(store.blob.name, Aside.QUARANTINE)
     assert store.files() == [getattr(store, intact)]
+
+
+async def test_cancelled_move_ends_only_after_it_has_removed_the_source(store, gate):
+    paused = gate(NewCopy, "publish")
+    move = asyncio.create_task(move_once(store))
+    await paused.wait()
+    move.cancel()
+    paused.opened.set()
+    await asyncio.wait([move])
+    assert store.files() == [store.copy]
+
+
+async def test_earlier_copy_with_the_same_damage_as_its_source_is_used(store):
+    damage(store.source)
+    shutil.copy(store.source, store.copy)
+    await move_once(store)
+    assert store.files() == [store.copy]
+    assert not (store.root / "quarantine").exists()

@@ -87,3 +87,13 @@ def test_kept_database_survives_a_power_failure_and_the_next_start(open_replica,
     remove_copies(tmp_path / "own")
     assert set(tmp_path.iterdir()) == files
     assert applied_index(tmp_path / "own-replaced") == 5
+
+
+def test_new_node_takes_the_store_id_of_a_copy_and_keeps_its_own_name(open_replica, tmp_path):
+    open_replica("copy", 5)
+    with contextlib.closing(open_writer(tmp_path / "new", durable=False, new_store_id=str)) as connection:
+        replica = Replica(connection, lambda *_: None, name="new", run="first")
+        replica.replace(tmp_path / "copy")
+        restarted = Replica(connection, lambda *_: None, name="unused", run="second")
+    for node in (replica, restarted):
+        assert (node.joined, node.store_id, node.name) == (True, "store", "new")
