@@ -110,7 +110,6 @@ def test_backup_and_scrub_find_all_files_during_a_drain(store):
     assert len(files_on(store.backup / "objects")) == 63
 
 
-@pytest.mark.full
 def test_backup_that_needs_a_missing_disk_fails_and_leaves_the_earlier_one(store):
     store.run("backup", store.backup)
     before, noted = tree(store.backup), (store.root / "backed-up").stat().st_mtime_ns
@@ -167,7 +166,6 @@ def test_interrupted_restore_with_disks_continues_with_the_same_command(store, t
     assert_serves(tmp_path / "new", "abc")
 
 
-@pytest.mark.full
 def test_restore_refuses_a_disk_that_the_old_store_uses(store, tmp_path):
     store.run("backup", store.backup)
     before = tree(store.disks["b"])
@@ -175,7 +173,6 @@ def test_restore_refuses_a_disk_that_the_old_store_uses(store, tmp_path):
     assert tree(store.disks["b"]) == before
 
 
-@pytest.mark.full
 def test_restore_after_the_loss_of_root_dir_reuses_the_files_of_the_other_disks(store):
     store.run("backup", store.backup)
     store.server.stop()

@@ -53,7 +53,6 @@ def test_salvage_without_a_backup_names_the_files_by_their_labels(store, disks, 
     assert_serves(new.parent, {f"/lost-and-found/photos/{key}": key for key in "bcd"})
 
 
-@pytest.mark.full
 def test_salvage_refuses_a_disk_of_another_store(store, disks, tmp_path):
     mark = store.disks["c"] / "disk-id"
     mark.write_text(json.dumps({**json.loads(mark.read_text()), "store": "0" * 32}))

@@ -121,7 +121,6 @@ def test_commands_refuse_a_gateway_and_a_missing_store(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["gateway.yaml"]
 
 
-@pytest.mark.full
 def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(server, tmp_path):
     second, s3, odd = added(server, "second"), client(server), "a\x1b[2J\nb"
     s3.create_bucket(Bucket="photos")
@@ -159,7 +158,6 @@ def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(serve
     s3.close()
 
 
-@pytest.mark.full
 def test_forget_with_another_missing_disk_needs_both_if_objects_are_lost(server):
     second, third, s3 = added(server, "second"), added(server, "third"), client(server)
     s3.create_bucket(Bucket="photos")

@@ -68,7 +68,6 @@ def states(server):
     return [disk.state for disk in read_list(root_of(server))]
 
 
-@pytest.mark.full
 def test_drain_under_reads_and_writes_empties_the_disk_and_loses_nothing(server, disk):
     with ThreadPoolExecutor(1) as thread:
         command = thread.submit(disks, server, "drain", disk, "--json")
@@ -106,7 +105,6 @@ def test_drain_that_began_without_server_continues_at_its_start(server, disk):
     check_all(server)
 
 
-@pytest.mark.full
 def test_drain_of_root_dir_leaves_it_without_files(server, tmp_path):
     put_all(server)
     (tmp_path / "second").mkdir()
@@ -118,7 +116,6 @@ def test_drain_of_root_dir_leaves_it_without_files(server, tmp_path):
     assert "is the last active disk" in disks(server, "drain", tmp_path / "second").stderr
 
 
-@pytest.mark.full
 def test_drain_of_unknown_missing_or_only_disk_changes_nothing(server, tmp_path):
     assert "is the last active disk" in disks(server, "drain", root_of(server)).stderr
     disk = tmp_path / "second"

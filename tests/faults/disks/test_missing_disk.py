@@ -96,7 +96,6 @@ def frozen(folder):
         subprocess.run(["fsfreeze", "--unfreeze", folder], check=True)
 
 
-@pytest.mark.full
 def test_unmounted_disk_loses_nothing_and_its_garbage_waits(disk, server):
     fill(server, disk.folder)
     assert server.stop() == 0

@@ -49,6 +49,7 @@ def put_parts(store, key):
     assert store.ask("POST", f"/photos/{key}?uploadId={upload}", document).status == 200
 
 
+@pytest.mark.ci
 def test_restore_missing_mends_damage_and_lists_the_objects_that_the_backup_lacks(store):
     store.put("bad-copy", store.root)
     store.run("backup", store.backup)
@@ -109,6 +110,7 @@ def test_scrub_records_the_object_of_a_file_with_a_bad_sector(store):
     assert not store.problems()
 
 
+@pytest.mark.ci
 def test_restore_missing_refuses_a_missing_disk_and_the_backup_of_another_store(store, tmp_path):
     store.run("backup", store.backup)
     assert "--missing" in store.run("restore", store.backup, code=2)
@@ -157,6 +159,7 @@ def test_restore_missing_ends_the_problem_that_stands_for_many_objects(store):
     assert not store.problems()
 
 
+@pytest.mark.ci
 def test_file_of_an_object_that_is_deleted_during_the_restore_does_not_stay(tmp_path):
     store = DiskStore(tmp_path, settings={"upkeep": {"interval": 1}})
     try:

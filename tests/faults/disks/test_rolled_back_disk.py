@@ -166,7 +166,6 @@ def test_rollback_of_a_root_dir_apart_from_the_database_is_noticed_and_restored(
         server.kill()
 
 
-@pytest.mark.full
 def test_backup_tells_a_lost_file_from_a_missing_disk(store):
     store.run("backup", store.backup)
     store.server.stop()

@@ -29,6 +29,7 @@ def test_salvage_reports_a_missing_disk_first_and_last(store, tmp_path):
     assert "a missing disk may have it" in second
 
 
+@pytest.mark.ci
 def test_salvage_refuses_new_disks_that_belong_to_the_old_store(store, tmp_path):
     store.server.stop()
     for folder in (store.disks["b"], store.disks["b"] / "tmp", store.root / "tmp", tmp_path / "none"):

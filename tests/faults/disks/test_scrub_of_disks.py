@@ -29,6 +29,7 @@ scrubbing.fault_of_copy = move_and_check
 """
 
 
+@pytest.mark.ci
 def test_scrub_finds_faults_on_each_disk_and_moves_files_within_their_disk(store):
     second, third = store.disks["b"], store.disks["c"]
     damage(store.file("b", second))
@@ -53,6 +54,7 @@ def test_scrub_reports_nothing_for_files_that_move(store):
     assert "3 blobs" in store.run("scrub", "--quarantine", "--trash", prelude=prelude)
 
 
+@pytest.mark.ci
 def test_scrub_with_a_missing_disk_counts_its_files_and_is_not_complete(store):
     store.put("d", store.disks["b"])
     damage(store.file("b", store.disks["b"]))

@@ -93,7 +93,6 @@ def test_new_store_with_only_its_objects_on_the_missing_disk_is_refused(disk: Pa
     assert not (tmp_path / "new").exists()
 
 
-@pytest.mark.full
 def test_restore_and_salvage_refuse_an_unmounted_mount_point(server, disk: Path, tmp_path: Path) -> None:
     server.start().stop()
     run("backup", server.data, tmp_path / "backup")

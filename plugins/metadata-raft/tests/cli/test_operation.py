@@ -60,7 +60,6 @@ def test_server_with_its_data_becomes_a_cluster(nodes: list[Node]) -> None:
         assert read_all(node) == BODIES
 
 
-@pytest.mark.full
 @pytest.mark.system
 def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path) -> None:
     single = ServerProcess(tmp_path / "single", forked=False)

@@ -1,10 +1,13 @@
 """A write is acknowledged if and only if ``storage.sync`` nodes have a durable copy."""
 
+import asyncio
 import os
 
 import pytest
 from bleepstore.storage import Damaged, StorageFault, Unavailable
 from bleepstore_backend_local.blobs.staging import LocalStaged
+
+from tests.support.waiting import async_wait_for
 
 from .conftest import Cluster
 from .test_full_nodes import full, held_by
@@ -77,3 +80,25 @@ async def test_damaged_copy_stays_until_another_node_can_replace_it(cluster):
     await node.files.verify(BLOB)
     await node.disk.verify(BLOB)
     assert (node.root / "quarantine" / BLOB.name).read_bytes() == b"da"
+
+
+async def test_empty_blob_gets_its_copies(cluster):
+    staged = await cluster["a"].files.stage(BLOB.name)
+    assert len(cluster.having(await staged.publish())) == 2
+    await staged.settle()
+
+
+async def test_write_does_not_wait_for_further_replicas(cluster, put):
+    acknowledged = asyncio.Event()
+    store_copy = cluster["c"].routes["PUT", "/blobs"]
+
+    async def store_later(incoming):
+        await acknowledged.wait()
+        return await store_copy(incoming)
+
+    cluster["c"].routes["PUT", "/blobs"] = store_later
+    cluster["a"].files.copies.replicas = 3
+    blob = await put(cluster["a"], b"data")
+    assert cluster.having(blob) == {"a", "b"}
+    acknowledged.set()
+    await async_wait_for(lambda: cluster.having(blob) == {"a", "b", "c"})

@@ -1,6 +1,7 @@
 """A node deletes its copy only after enough better nodes have promised to keep theirs."""
 
 import os
+from unittest.mock import AsyncMock
 
 import pytest
 from bleepstore.metadata import MetadataUnavailable
@@ -185,3 +186,25 @@ async def test_delete_of_garbage_leaves_the_copies_of_other_nodes(cluster):
     await store_copies(in_order(cluster))
     await cluster["a"].files.delete(BLOB.name)
     assert cluster.having(BLOB) == {"b", "c"}
+
+
+@pytest.mark.parametrize(
+    ("is_full", "is_draining", "is_asked"), [(False, False, True), (True, False, False), (True, True, True)]
+)
+async def test_holder_is_asked_to_repair_if_that_can_free_the_copy(cluster, is_full, is_draining, is_asked):
+    holder, lacking, node = in_order(cluster)
+    await store_copies([holder, node])
+    holder.routes["POST", "/recount"] = AsyncMock(return_value=b"")
+    lacking.routes["POST", "/recount"] = AsyncMock(return_value=b"")
+    if is_draining:
+        cluster.tell(draining=(node.id,))
+    with full(cluster, lacking.id if is_full else ""):
+        await delete_surplus(node)
+    assert lacking.routes["POST", "/recount"].called == is_asked
+    assert not holder.routes["POST", "/recount"].called
+
+
+async def test_copy_is_counted_although_its_node_knows_other_members(cluster):
+    await store_copies([cluster["b"]])
+    cluster["b"].membership.number += 1
+    assert await CopySearch(cluster["a"].files).count([BLOB], 2) == {BLOB.name: 1}
