@@ -90,6 +90,8 @@ class MemoryBackups:
         self.key = bytes(32)
         self.section: dict[str, Any] = {"keep": Duration(2 * DAY)}
         """The settings of ``backup`` that are set."""
+        self.node: Any = None
+        """The services of a cluster's node."""
         self.skew = 0
         """Milliseconds by which the store's clock is ahead of the target's."""
         self.reading_seconds = math.inf
@@ -143,7 +145,7 @@ class MemoryBackups:
             settings=settings,
             database=self.directory / "metadata.db",
             storage=self.storage,
-            node=None,
+            node=self.node,
             needed_files=lambda _: {},
         )
         files = self.files()

@@ -209,6 +209,7 @@ def test_backup_does_not_write_through_a_hard_link(blob, run, name):
     assert run("backup")[0] == 0
 
 
+@pytest.mark.ci
 def test_link_that_appears_during_a_backup_is_not_followed(blob, run, monkeypatch):
     part = Path("saved/objects/blobs/ff")
     monkeypatch.setattr(backup_module, "write_notes", lambda *_: plant(part, "link to a folder"))

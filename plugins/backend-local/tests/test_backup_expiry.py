@@ -60,6 +60,10 @@ def test_first_backup_after_a_jump_expires_only_what_the_right_clock_would():
     assert wrong.add(100_000) == right.add(253)
 
 
+def test_backup_that_records_no_period_expires_nothing():
+    assert Target(days=0).add(0, 24, 48, 72) == []
+
+
 def test_days_without_a_backup_do_not_count():
     target = Target(days=3)
     assert target.add(*range(0, 4 * 168, 168)) == []

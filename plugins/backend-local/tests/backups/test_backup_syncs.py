@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.sqlite import copying
+from bleepstore_backend_local.backup.kept_states import keep_state
 
 from tests.support.syncs import replace_syncs
 
@@ -31,10 +32,13 @@ class Disk:
     def has_content(self, path):
         return self._contents.get(path.stat().st_ino) == path.stat().st_size
 
+    def entries(self, folder):
+        return self._names.get(folder.stat().st_ino, {})
+
     def has_name(self, path):
         if path == self._root:
             return True
-        synced = self._names.get(path.parent.stat().st_ino, {})
+        synced = self.entries(path.parent)
         return synced.get(path.name) == path.stat().st_ino and self.has_name(path.parent)
 
     def has(self, path):
@@ -98,6 +102,15 @@ def test_kept_state_is_synced_before_the_backup_changes(stopped, disk):
     at_change = disk.check_before(new.name, has_state)
     stopped.back_up()
     assert at_change == [True]
+
+
+@pytest.mark.anyio
+async def test_kept_state_without_files_syncs_its_name_and_the_removal_of_its_expiry(tmp_path, disk):
+    (tmp_path / "metadata.db").touch()
+    state = await keep_state(tmp_path, 1)
+    assert disk.has_name(state / "metadata.db")
+    await keep_state(tmp_path, None)
+    assert "expires" not in disk.entries(state)
 
 
 @pytest.mark.parametrize("place", ["url"], indirect=True)

@@ -1,11 +1,15 @@
 """Neither a backup nor a restore replaces intact data with damaged or foreign data."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.sqlite.unused_store import is_unused
+from bleepstore.testing.memory import Memory, MemoryBackend
 from bleepstore.testing.metadata.version_tests import set_versioning
+from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.backup.blobs import BlobCopy, started
 from bleepstore_backend_local.backup.restore import NewStore
 
 from tests.support.stopped_store import StoppedStore, blob_paths, objects_in
@@ -178,3 +182,30 @@ def test_missing_replaces_only_bad_files_and_only_with_intact_ones(stopped):
     assert [entry["key"] for entry in result["lacking"]] == ["d"]
     for blob in (intact, missing, changed, bad_in_both):
         assert (stopped.data / blob).read_bytes() == before[blob]
+
+
+@pytest.mark.parametrize("how", ["changed", "missing"])
+def test_node_takes_a_bad_file_from_another_node(stopped, how):
+    blob = stopped.put_file("photo")
+    intact = (stopped.data / blob).read_bytes()
+    damage(stopped.data / blob, how)
+    cluster = MemoryBackend(Memory(blobs={blob.name: bytes(LARGE)}))
+
+    async def copy():
+        source = LocalBackend(stopped.data / "objects")
+        async with started(stopped.folder / "objects", "store") as target:
+            return await BlobCopy(
+                stopped.data / "metadata.db", source, target, verify=True, elsewhere=cluster
+            ).run()
+
+    assert asyncio.run(copy()) == 0
+    assert (stopped.folder / blob).read_bytes() == intact
+
+
+def test_damaged_small_object_is_not_replaced_by_a_damaged_copy(stopped):
+    stopped.put(["note"], b"the good text")
+    stopped.back_up()
+    replace_in(stopped.data / "metadata.db", b"the good text", b"the gold text")
+    replace_in(stopped.folder / "metadata.db", b"the good text", b"something bad")
+    stopped.back_up(status=1)
+    assert b"the gold text" in (stopped.folder / "metadata.db").read_bytes()

@@ -281,6 +281,7 @@ async def test_restored_copy_keeps_the_last_point_of_the_original(store, target)
 async def unused_blob(store, target):
     """The target is full until this blob is deleted."""
     store.section["check_share"] = "0%"
+    await store.put("other")
     blob = await store.put("photo")
     await store.back_up()
     await store.put("photo")
@@ -297,7 +298,7 @@ async def test_full_target_is_pruned_after_the_grace_period(store, target, unuse
     assert target.called("delete") == []
     await store.later(24)
     assert target.called("delete") == [unused_blob]
-    assert await store.saved(3) == {"photo"}
+    assert await store.saved(3) == {"other", "photo"}
 
 
 async def test_full_target_keeps_the_blobs_that_failed_runs_have_sent(store, target, unused_blob):
@@ -307,15 +308,15 @@ async def test_full_target_keeps_the_blobs_that_failed_runs_have_sent(store, tar
         await store.back_up()
     await store.back_up(48)
     assert target.called("delete") == [unused_blob]
-    assert await store.saved(3) == {"photo", "new"}
+    assert await store.saved(3) == {"other", "photo", "new"}
 
 
 @pytest.mark.parametrize("is_in_store", [True, False])
 async def test_full_target_with_a_damaged_blob_is_not_pruned(store, target, unused_blob, is_in_store):
-    target.damage(*target.names("blobs") - {unused_blob})
+    target.damage(max(target.names("blobs") - {unused_blob}))  # the check reads it last
     store.reading_seconds = 0
     if not is_in_store:
-        await store.delete("photo")
+        store.storage.memory.blobs.clear()
     with pytest.raises(TargetFailed, match="full"):
         await store.later(48)
     assert target.called("delete") == []

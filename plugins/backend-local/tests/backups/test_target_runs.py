@@ -1,5 +1,8 @@
 """When a backup at a target counts as complete, and which store may add one."""
 
+import shutil
+from unittest.mock import Mock
+
 import pytest
 from bleepstore.storage import BackendFailed, TokenMismatch, Unavailable
 from bleepstore.terminal import CommandFailed
@@ -221,3 +224,18 @@ async def test_damaged_record_is_replaced(store, kept, rest):
     await store.put("new")
     await store.back_up()
     assert await store.saved(2) == {"old", "new"}
+
+
+async def test_node_saves_the_writes_that_other_nodes_have_acknowledged_before_the_copy(store, target):
+    async def catch_up():
+        while acknowledged:
+            await store.put(acknowledged.pop())
+
+    acknowledged = []
+    store.node = Mock(metadata=Mock(current=catch_up))
+    await store.back_up()
+    shutil.rmtree(store.record_folder)  # another node has made that point
+    acknowledged.append("early")
+    target.when("publish", lambda: acknowledged.append("late"))
+    await store.back_up()
+    assert await store.saved(2) == {"early", "late"}

@@ -221,7 +221,7 @@ class Upkeep:
             reported.remove()
             state = replace(
                 state,
-                broken_files=check.broken,
+                broken_files=set(check.broken),
                 lost_points=known.lost,
                 stray_files=listing.strays,
                 spoilt_blobs=check.blobs.spoilt,
@@ -241,7 +241,7 @@ class Upkeep:
     ) -> None:
         expired, kept = await check.choose_expired()
         # That has read the points that replace the expired ones, and may have found damage.
-        decision = decide_pruning(replace(state, broken_files=check.broken))
+        decision = decide_pruning(replace(state, broken_files=set(check.broken)))
         if isinstance(decision, KeepAll):
             return
         if state.is_full and self._source.storage:
