@@ -11,6 +11,7 @@ from bleepstore.metadata.job_records import TASK_PREFIX
 from bleepstore.metadata.object_annotations import DeleteAnnotation, PurgeAnnotations
 from bleepstore.metadata.replication import DATA, Replica
 from bleepstore.metadata.replication_commands import QueueVersions, RecordTarget, WalkExisting
+from bleepstore.sqlite.checksums.seals import delete_all
 from bleepstore.sqlite.integrity import is_damage
 
 from core.tests.sqlite.filled_store import DAMAGES, JOB, filled_store
@@ -136,3 +137,28 @@ def test_single_server_purges_only_annotations_with_an_intact_record():
         assert store.column("SELECT blob FROM annotation_garbage JOIN inline USING (blob)") == [used]
         with pytest.raises(sqlite3.DatabaseError, check=is_damage):
             store.apply(PurgeAnnotations)
+
+
+@pytest.mark.parametrize(
+    ("missed", "command"),
+    [
+        ("INSERT ON garbage", lambda s: s.apply(c.AbortUpload, **s.begin(s.plain, "new", 1))),
+        ("UPDATE OF start ON segments", CASES["complete upload"][0]),
+        ("UPDATE OF number ON parts", lambda s: s.complete(s.upload, 2)),
+        ("UPDATE OF list ON parts", CASES["rekey"][0]),
+        ("UPDATE OF segments ON current", CASES["copy rows"][0]),
+    ],
+)
+def test_command_fails_if_a_statement_misses_checked_rows(missed, command):
+    """A damaged key can hide rows from one search, although the search of their check has found them."""
+    with filled_store().rolled_back() as store:
+        store.rows(f"CREATE TEMP TRIGGER missed BEFORE {missed} BEGIN SELECT RAISE(IGNORE); END")
+        with pytest.raises(sqlite3.DatabaseError, check=is_damage):
+            command(store)
+
+
+def test_deletion_of_a_list_fails_if_it_misses_a_row():
+    with filled_store().rolled_back() as store:
+        store.damage("parts WHERE number = 2", "lost")
+        with pytest.raises(sqlite3.DatabaseError, check=is_damage):
+            delete_all(store.db, "parts", store.joined_list)

@@ -188,3 +188,31 @@ async def test_damaged_inline_bytes_are_not_returned(open_copy, damage):
         await engine.object("plain", "inline", data=True)
     with pytest.raises(Damaged):
         await engine.annotation_reads.get(store.annotated, "note")
+
+
+async def test_full_page_is_checked_up_to_its_last_row(open_copy):
+    with filled_store().rolled_back() as store:
+        store.damage("current WHERE key = CAST('file' AS BLOB)", "changed")
+        page = await open_copy(store).aged_versions(store.plain, prefix="", after=("", 0), limit=2)
+    assert [version.key for version in page] == ["annotated", "joined"]
+
+
+async def test_intent_and_upload_are_found_only_with_their_bucket_and_key(open_copy):
+    store = filled_store()
+    engine = open_copy(store)
+    for bucket, key, exists in [
+        ("plain", "upload", True),
+        ("plain", "file", False),
+        ("empty", "upload", False),
+    ]:
+        record, upload = await engine.upload(bucket, key, store.upload["upload"])
+        assert (upload is not None) == exists
+        assert (await engine.intent(record.id, key) is not None) == exists
+
+
+async def test_upload_expires_by_its_own_creation_and_its_own_parts(open_copy, scripted):
+    bucket = scripted.bucket("b")
+    scripted.begin(bucket, "old", at=NOW - 1)
+    scripted.begin(bucket, "old with a new part", 1, at=NOW - 1)
+    scripted.begin(bucket, "new")
+    assert [upload.key for upload in await open_copy(scripted).expired_uploads(NOW, 9)] == ["old"]

@@ -388,6 +388,23 @@ def test_adopted_file_keeps_its_version_if_only_its_token_is_new(scripted, bucke
     assert scripted.column("SELECT token FROM current") == ["new", "old", "old"]
 
 
+def test_adopted_object_keeps_its_own_tags(scripted, bucket, versioned):
+    scripted.put(bucket, "key")
+    scripted.put(versioned, "a")
+    version = scripted.put(versioned, "key")
+    scripted.tag(version, b"a=1")
+    fields = {"etag": "new", "modified": NOW, "attributes": Attributes(), "owner": OWNER}
+    assert scripted.apply(c.AdoptObject, **version.place, **fields, content=UPSTREAM)
+    assert scripted.data(scripted.latest(versioned, "key")).tags == b"a=1"
+
+
+def test_intent_belongs_to_one_bucket(scripted, bucket, versioned):
+    for holder in (bucket, versioned):
+        scripted.reserve(c.CommitObject, bucket=holder, key="key", **NEW)
+    scripted.put(bucket, "key", reservation="held")
+    assert scripted.column("SELECT bucket_id FROM intents") == [versioned]
+
+
 @pytest.fixture
 def file_rename(scripted, bucket):
     """The common fields of the two commands that rename a file of a served folder."""
