@@ -97,6 +97,8 @@ class MemoryBackups:
         self.reading_seconds = math.inf
         self.facts: dict[str, Any] = {}
         """The facts of the record after the last run."""
+        self.lines: list[str] = []
+        self.received_bytes = 0
         self._contents: dict[str, bytes] = {}
 
     async def start(self) -> None:
@@ -156,6 +158,7 @@ class MemoryBackups:
             self.facts = dict(record.database.execute("SELECT name, value FROM facts"))
             assert finding in upkeep.findings, upkeep.findings
             assert finding or not upkeep.findings, upkeep.findings
+        self.lines = upkeep.lines
         self.received_bytes = files.received_bytes
         return point
 

@@ -64,6 +64,12 @@ def test_backup_that_records_no_period_expires_nothing():
     assert Target(days=0).add(0, 24, 48, 72) == []
 
 
+def test_backup_just_before_midnight_stays_for_24_hours():
+    target = Target(days=3)
+    assert target.add(22, 23, 24, 45, 46) == []
+    assert target.add(47) == [22]
+
+
 def test_days_without_a_backup_do_not_count():
     target = Target(days=3)
     assert target.add(*range(0, 4 * 168, 168)) == []
@@ -132,6 +138,7 @@ def test_only_a_setting_for_this_target_shortens_its_time(to, days, expected, tm
     section = BackupSettings(to=to, key_file=tmp_path, keep=Duration((days or 30) * DAY))
     settings = Settings(sections={"backup": section}, sources={"backup.keep": "a.yaml:3"} if days else {})
     assert keep_for(settings, URL, Point(**BLANK, keep=365 * DAY)) == expected * DAY
+    assert keep_for(settings, URL, Point(**BLANK)) == section.keep
     assert keep_for(settings, URL, None) == section.keep
 
 

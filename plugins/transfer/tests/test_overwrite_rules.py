@@ -1,5 +1,6 @@
 """When import and export take an object for one that they have copied, and when they may replace it."""
 
+from dataclasses import replace
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -74,6 +75,7 @@ async def test_import_of_a_volume_replaces_an_object_only_with_overwrite(
         ((None, 5999, OTHER, False), [item()], [CHANGED], [NEW]),
         ((None, 5999, OTHER, False), [item(etag="")], [HERE], [HERE]),
         ((None, 1, OTHER, False), [item(), item(version="new")], [CHANGED, NEW], [CHANGED, NEW]),
+        ((None, 5999, OTHER, False), [replace(item(etag=""), marker=True)], [CHANGED], [NEW]),
         (("id", 5999, ETAG, False), [item()], [HERE], [HERE]),
         (("id", 5999, ETAG, True), [item()], [NEW], [NEW]),
         (("id", 6000, ETAG, False), [item()], [CHANGED], [NEW]),
@@ -89,9 +91,9 @@ async def test_import_of_a_volume_replaces_or_hides_a_version_only_with_overwrit
     assert await decisions(items, history=history, overwrite=True) == with_overwrite
 
 
-async def state_at_server(reply):
+async def state_at_server(reply, row=ROW):
     endpoint = Mock(call=AsyncMock(side_effect=[reply]))
-    return await EndpointTarget(endpoint, BucketPrefix("bucket", "")).state(None, ROW)
+    return await EndpointTarget(endpoint, BucketPrefix("bucket", "")).state(None, row)
 
 
 @pytest.mark.parametrize(
@@ -113,6 +115,12 @@ async def test_export_to_a_server_compares_size_and_digest_or_time(size, etag, s
         "ServerSideEncryption": encryption,
     }
     assert await state_at_server(reply) is expected
+
+
+async def test_export_of_a_multipart_object_compares_the_time():
+    row = SimpleNamespace(**vars(ROW) | {"etag": f"{ETAG}-2"})
+    reply = {"ContentLength": 10, "ETag": OTHER, "LastModified": datetime.fromtimestamp(9, UTC)}
+    assert await state_at_server(reply, row) is State.SAME
 
 
 async def test_export_does_not_take_an_unreadable_object_for_a_missing_one():

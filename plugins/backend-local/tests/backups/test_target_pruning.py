@@ -39,6 +39,7 @@ async def test_point_restores_until_it_expires_and_then_only_its_files_are_delet
     assert await store.saved(1) == {"kept", "a", "b"}
     await store.later(1)
     assert target.called("delete") == expiring
+    assert "1 expired backup and 3 unused files" in store.lines[0]
     assert await store.saved(2) == {"kept"}
 
 
@@ -58,6 +59,14 @@ async def test_blob_stays_while_any_point_names_it(store, target):
     await store.later(1)
     assert target.called("delete") == [first.file, in_base]
     assert await store.saved(2) == {"always", "added"}
+
+
+async def test_blob_stays_after_the_same_run_has_sent_it_again(store, target):
+    blob = await store.put("photo")
+    await store.back_up()
+    target.damage(blob, "cut")
+    await store.later(48)
+    assert await store.saved(2) == {"photo"}
 
 
 async def test_blob_that_one_base_has_dropped_stays_for_another_base(store, target):
@@ -196,6 +205,7 @@ async def test_point_of_another_writer_stops_the_next_deletion(
     target.when("*", write_point, times=10_000)
     await store.later()
     assert target.called("delete") == expiring[:deletions]
+    assert bool(store.lines) == bool(deletions)
 
 
 async def test_run_that_is_overtaken_before_its_check_deletes_nothing(store, target, expiring):
