@@ -42,7 +42,7 @@ async def test_delete_is_not_acknowledged_while_a_disk_is_missing(storage, secon
 async def test_cleanup_removes_only_unfinished_files_that_no_process_writes(storage, root, second):
     own, living, dead, unrecorded = (new_name() for _ in range(4))
     storage.journal.enter(own)
-    worker = Journal(root / "journal", "worker")
+    worker = Journal(root / "journal", "busy")
     worker.enter(living)
     crashed = Journal(root / "journal", "crashed")
     crashed.enter(dead)

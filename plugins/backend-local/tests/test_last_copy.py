@@ -7,10 +7,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from bleepstore.storage import Aside, Damaged, Unavailable
+from bleepstore.storage import Aside, BackendFailed, Damaged, Unavailable
 from bleepstore_backend_local.blobs.file_removal import FileRemover
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
-from bleepstore_backend_local.disks.moving import file_move
+from bleepstore_backend_local.disks.moving import file_move, open_files
 from bleepstore_backend_local.disks.moving.file_move import MOVE_ERRORS, FileMove
 from bleepstore_backend_local.disks.moving.mover import unpaced
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock
@@ -18,7 +18,7 @@ from bleepstore_backend_local.disks.moving.open_files import Copy, NewCopy, Open
 from bleepstore_backend_local.disks.moving.route import Route
 
 from tests.support.synced_files import SyncedFiles
-from tests.support.syncs import fail_syncs
+from tests.support.syncs import fail_syncs, path_of
 
 from . import test_file_moves
 from .test_file_moves import DATA, damage
@@ -233,3 +233,50 @@ async def test_earlier_copy_with_the_same_damage_as_its_source_is_used(store):
     await move_once(store)
     assert store.files() == [store.copy]
     assert not (store.root / "quarantine").exists()
+
+
+async def test_move_off_an_active_disk_does_not_take_the_source_for_a_copy(store, storage):
+    store.source.rename(store.copy)
+    store.set_states("active", "active")
+    route = Route(storage.disk_set(), "first", is_relief=True)
+    with mover_lock(store.root):
+        await FileMove(route, [store.blob.name], unpaced(), lambda _: None).run()
+    assert store.files() == [store.source]
+
+
+async def test_drain_of_one_disk_lets_no_file_leave_another(store, storage):
+    assert not Route(storage.disk_set(), "first").is_open()
+
+
+async def test_small_damaged_file_moves_as_it_is(store):
+    store.source.write_bytes(b"damaged")
+    await move_once(store)
+    assert store.copy.read_bytes() == b"damaged"
+
+
+@pytest.mark.parametrize("is_earlier", [False, True])
+async def test_copy_is_verified_on_the_disk_and_not_in_the_page_cache(store, monkeypatch, is_earlier):
+    def reveal_damage(file, *_):
+        path = path_of(file, store.root)
+        if path is not None:
+            damage(path)
+
+    if is_earlier:
+        shutil.copy(store.source, store.copy)
+    monkeypatch.setattr(open_files, "uncache", reveal_damage)
+    with pytest.raises(MOVE_ERRORS):
+        await move_once(store)
+    assert store.files() == [store.source]
+
+
+async def test_trash_takes_all_copies_and_reports_a_failure(store, storage):
+    shutil.copy(store.source, store.copy)
+    damage(store.copy)
+    obstacle = store.second / "trash"
+    obstacle.touch()
+    with pytest.raises(BackendFailed):
+        await storage.set_aside(store.blob.name, Aside.TRASH)
+    obstacle.unlink()
+    assert await storage.set_aside(store.blob.name, Aside.TRASH) == f"{store.second}/trash/{store.blob.name}"
+    assert store.files() == []
+    assert await storage.set_aside(store.blob.name, Aside.TRASH) is None

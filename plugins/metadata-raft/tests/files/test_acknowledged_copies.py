@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from unittest.mock import AsyncMock
 
 import pytest
 from bleepstore.storage import Damaged, StorageFault, Unavailable
@@ -102,3 +103,13 @@ async def test_write_does_not_wait_for_further_replicas(cluster, put):
     assert cluster.having(blob) == {"a", "b"}
     acknowledged.set()
     await async_wait_for(lambda: cluster.having(blob) == {"a", "b", "c"})
+
+
+@pytest.mark.parametrize("without_space", ["", "a"])
+async def test_one_further_node_replaces_a_failed_holder(cluster, put, without_space):
+    await cluster.add("d", "e")
+    name = held_by(cluster, "a", "b")[0]
+    cluster["b"].disk.stage = AsyncMock(side_effect=Unavailable("the disk is missing"))
+    with full(cluster, without_space):
+        blob = await put(cluster["a"], b"data", name=name)
+    assert len(cluster.having(blob)) == 2
