@@ -162,3 +162,11 @@ def test_deletion_of_a_list_fails_if_it_misses_a_row():
         store.damage("parts WHERE number = 2", "lost")
         with pytest.raises(sqlite3.DatabaseError, check=is_damage):
             delete_all(store.db, "parts", store.joined_list)
+
+
+def test_untrusted_checksum_is_not_taken_for_an_object():
+    """An older release deletes rows without their checksums."""
+    with filled_store().rolled_back() as store:
+        store.damage("current", "lost")
+        store.rows("UPDATE seal_progress SET tables = 0")
+        assert store.put(store.plain, "file", condition=ABSENT).seq > store.file.seq

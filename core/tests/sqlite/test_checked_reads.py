@@ -182,10 +182,13 @@ async def test_blobs_of_all_versions_parts_and_garbage_are_known(open_copy):
 async def test_damaged_inline_bytes_are_not_returned(open_copy, damage):
     with filled_store().rolled_back() as store:
         store.put(store.plain, "inline", inline=True)
+        _, intact = await open_copy(store).object("plain", "inline", "null", data=True)
+        assert intact.data == bytes(intact.size)
         store.rows(damage)
         engine = open_copy(store)
-    with pytest.raises(Damaged):
-        await engine.object("plain", "inline", data=True)
+    for version in (None, "null"):
+        with pytest.raises(Damaged):
+            await engine.object("plain", "inline", version, data=True)
     with pytest.raises(Damaged):
         await engine.annotation_reads.get(store.annotated, "note")
 

@@ -11,6 +11,7 @@ from bleepstore.app import create_app
 from bleepstore.client import AsgiTransport, Client, ClientError
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.problems import Problems
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, MetadataSettings, Settings
 from bleepstore.testing.metadata import Store
@@ -64,6 +65,19 @@ async def test_no_worker_can_overwrite_delete_copy_or_rename_a_damaged_row(
         assert intact is False
     assert execute(tmp_path, "SELECT * FROM current") == rows
     assert execute(tmp_path, "SELECT * FROM garbage") == []
+
+
+@pytest.mark.parametrize("operation", [Store.find, Store.put])
+async def test_request_for_a_damaged_row_records_the_problem(
+    start_engine: Any, tmp_path: Path, operation: Any
+) -> None:
+    store = store_of(await start_engine())
+    bucket = await store.make_bucket()
+    await store.put(bucket, "key")
+    execute(tmp_path, "UPDATE current SET size = size + 1")
+    with pytest.raises(MetadataDamaged):
+        await operation(store, bucket, "key")
+    assert Problems(tmp_path).recorded("damaged-metadata")
 
 
 @contextlib.asynccontextmanager
