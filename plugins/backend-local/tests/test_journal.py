@@ -178,3 +178,9 @@ async def test_writes_of_a_killed_process_are_abandoned_and_of_a_living_one_not(
     assert list(await storage.abandoned()) == []
     assert [path.name for path in root.rglob("*") if path.name in names] == [names[1]]
     await storage.stop()
+
+
+def test_read_only_journal_refuses_a_write_as_a_read_only_disk_does(folder: Path):
+    with pytest.raises(OSError) as raised:
+        Journal(folder, "reader", writable=False).enter(NAMES[0])
+    assert raised.value.errno == errno.EROFS

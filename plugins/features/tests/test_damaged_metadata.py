@@ -22,9 +22,7 @@ pytestmark = pytest.mark.anyio
 EXPIRE = {"expiration": shapes.LifecycleExpiration(days=3)}
 TIDY = {
     "expiration": shapes.LifecycleExpiration(expired_object_delete_marker=True),
-    "noncurrent_version_expiration": shapes.NoncurrentVersionExpiration(
-        noncurrent_days=1
-    ),
+    "noncurrent_version_expiration": shapes.NoncurrentVersionExpiration(noncurrent_days=1),
 }
 ABORT = {"abort_incomplete_multipart_upload": shapes.AbortIncompleteMultipartUpload(days_after_initiation=3)}
 NOT_UTF8 = "CAST(x'ff' AS TEXT)"
@@ -234,7 +232,9 @@ async def test_flips_in_the_file_make_no_task_fail_or_delete_more(
     await store.open()
 
 
-async def test_lifecycle_leaves_a_key_that_is_damaged_between_pages(services, store, bucket, sql, monkeypatch):
+async def test_lifecycle_leaves_a_key_that_is_damaged_between_pages(
+    services, store, bucket, sql, monkeypatch
+):
     monkeypatch.setattr(stored_rules, "PAGE", 1)
     await enable_versioning(store, bucket)
     older = shapes.NoncurrentVersionExpiration(noncurrent_days=1, newer_noncurrent_versions=1)

@@ -208,3 +208,13 @@ async def test_copy_is_counted_although_its_node_knows_other_members(cluster):
     await store_copies([cluster["b"]])
     cluster["b"].membership.number += 1
     assert await CopySearch(cluster["a"].files).count([BLOB], 2) == {BLOB.name: 1}
+
+
+async def test_copy_stays_while_a_full_holder_does_not_say_what_it_has(cluster):
+    await cluster.add("d")
+    holder, silent, substitute, node = in_order(cluster)
+    await store_copies([holder, substitute, node])
+    silent.routes["POST", "/held"] = AsyncMock(side_effect=Unavailable("the disk does not answer"))
+    with full(cluster, silent.id):
+        await delete_surplus(node)
+    assert node.path(BLOB).exists()
