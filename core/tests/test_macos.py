@@ -87,7 +87,6 @@ def test_worker_without_fork_reports_why_it_cannot_start(launch, tmp_path):
     assert second.complaints.count("already in use") == 1
 
 
-@pytest.mark.ci
 def test_simulation_reaches_started_and_forked_processes(tmp_path):
     environ = {**os.environ, "PYTHONPATH": "core/tests/macos"}
     subprocess.run([sys.executable, "-c", START_CHILDREN, CHECK, tmp_path], cwd=ROOT, env=environ, check=True)

@@ -26,7 +26,7 @@ Read = Callable[..., Awaitable[bytes]]
 
 @pytest.fixture(
     params=[
-        pytest.param("moto", marks=pytest.mark.system),
+        pytest.param("moto", marks=[pytest.mark.system, pytest.mark.full]),
         pytest.param("seaweedfs", marks=[pytest.mark.system, pytest.mark.full]),
         "bleepstore",
     ]

@@ -43,7 +43,7 @@ TARGET = Target(
 
 @pytest.fixture(
     params=[
-        pytest.param("moto", marks=pytest.mark.system),
+        pytest.param("moto", marks=[pytest.mark.system, pytest.mark.full]),
         pytest.param("seaweedfs", marks=[pytest.mark.system, pytest.mark.full]),
         "bleepstore",
     ]

@@ -107,7 +107,6 @@ REFUSALS = {
 }
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("name", REFUSALS)
 def test_add_of_unsuitable_folder_is_refused_and_changes_nothing(root, bad_folders, tmp_path, name):
     before = contents(tmp_path)
@@ -252,7 +251,6 @@ def is_killed_at(step, monkeypatch, work, *arguments):
     return False
 
 
-@pytest.mark.ci
 def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_repeated(tmp_path, monkeypatch):
     for step in itertools.count():
         root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")
@@ -266,7 +264,6 @@ def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_rep
     assert step > 10
 
 
-@pytest.mark.ci
 def test_forget_that_is_killed_at_any_step_leaves_a_store_that_opens(tmp_path, monkeypatch):
     for step in itertools.count():
         root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")

@@ -33,7 +33,7 @@ from bleepstore.upkeep.scrub import Finding, Scrub
 from bleepstore_backend_local.backup import backup as backup_module
 from bleepstore_backend_local.backup import blobs as blobs_module
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 BUCKET = "kept"
 

@@ -17,7 +17,7 @@ from tests.support.waiting import async_wait_for
 from . import test_file_moves
 from .test_file_moves import STEPS
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
+pytestmark = [pytest.mark.anyio, pytest.mark.usefixtures("few_folders")]
 
 store = test_file_moves.store
 

@@ -13,7 +13,6 @@ from bleepstore_backend_local.disks.commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, write_list
 
 
-@pytest.mark.ci
 class TestLocalBackend(ScrubbedStorageKit):
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
     checks_ranges = True
@@ -64,6 +63,5 @@ class TestSecondDisk(TestLocalBackend):
         return LocalBackend(Path(storage.root).with_name("second"))
 
 
-@pytest.mark.ci
 class TestPlugin(PluginHygiene):
     name = "local"

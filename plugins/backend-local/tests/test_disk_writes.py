@@ -25,7 +25,7 @@ from bleepstore_backend_local.disks.free_space import Usage
 
 from .conftest import new_name
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
+pytestmark = [pytest.mark.anyio, pytest.mark.usefixtures("few_folders")]
 
 MIB = 1024 * 1024
 SIZE = 1000 * MIB

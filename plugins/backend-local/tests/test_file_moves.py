@@ -28,7 +28,7 @@ from tests.support.waiting import async_wait_for
 
 from .conftest import new_name
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci, pytest.mark.usefixtures("few_folders")]
+pytestmark = [pytest.mark.anyio, pytest.mark.usefixtures("few_folders")]
 
 DATA = random.Random(1).randbytes(2 * 1024 * 1024 + 17)
 STEPS = [

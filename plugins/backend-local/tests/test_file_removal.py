@@ -162,7 +162,6 @@ async def test_open_blob_is_read_to_its_end(storage, put, steps, from_disk):
     assert steps.sizes == []
 
 
-@pytest.mark.ci
 async def test_other_process_reads_its_open_file_to_the_end(remover, large):
     """The process may be another worker, an export, a backup or cp."""
     program = "import sys; f = open(sys.argv[1], 'rb'); print(flush=True); input(); print(len(f.read()))"
@@ -243,7 +242,6 @@ for size in (2, 1):
 """
 
 
-@pytest.mark.ci
 def test_open_during_a_step_does_not_end_the_process(large):
     command = [sys.executable, "-c", OPEN_DURING_STEP, large()]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)

@@ -156,7 +156,6 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.ci
 async def test_writes_of_a_killed_process_are_abandoned_and_of_a_living_one_not(root: Path):
     """Published or not, settled or not: what no settling process has decided is found."""
     storage = LocalBackend(root, token="one-server")

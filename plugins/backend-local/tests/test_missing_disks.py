@@ -26,7 +26,7 @@ from bleepstore_backend_local.disks.watched_threads import WatchedThreads
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 DATA = random.Random(1).randbytes(3 * PIECE + 5)
 SHORT = 0.6

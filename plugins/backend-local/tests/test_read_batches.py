@@ -10,7 +10,7 @@ from bleepstore_backend_local.disks import read_batches
 from . import test_missing_disks
 from .test_missing_disks import SHORT, damage, put_on
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 storage, timeout = test_missing_disks.storage, test_missing_disks.timeout
 second, asked = test_missing_disks.second, test_missing_disks.asked

@@ -150,7 +150,6 @@ async def test_any_changed_byte_is_found_or_outside_of_the_span(
             assert found == DATA[start:end]
 
 
-@pytest.mark.ci
 @many
 @given(size=st.one_of(places, st.integers(SIZE, SIZE + 95)))
 async def test_file_of_another_length_is_found_when_opened(way, storage, blob, size: int):

@@ -27,7 +27,7 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 class Node(RaftEngine):

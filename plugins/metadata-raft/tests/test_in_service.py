@@ -180,7 +180,6 @@ def results(size: int, seeds: int = 12) -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("size", [2, 3, 5])
 def test_reads_in_service_see_every_answered_write(size: int) -> None:
     clusters = list(results(size, seeds=rounds(2, 12)))

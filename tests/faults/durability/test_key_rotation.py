@@ -67,6 +67,7 @@ SqliteEngine.apply = apply_or_die
 """A prelude that kills the process. Each command of a rotation has two moments: before and after it."""
 
 
+@pytest.mark.ci
 @pytest.mark.system
 def test_power_cuts_during_rotation_lose_no_version(tmp_path: Path) -> None:
     rotation = record(tmp_path)

@@ -227,6 +227,7 @@ def test_store_rolled_back_before_a_rotation_leaves_the_keys_of_the_kept_state(n
     assert [forms(state) for state in store.folder.glob("earlier-*")] == [newer]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("has_checksum", [True, False])
 def test_damaged_unwrapped_key_is_not_wrapped_and_encrypts_nothing(new_store, has_checksum):
     store = new_store(has_root_key=False)

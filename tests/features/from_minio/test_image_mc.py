@@ -189,6 +189,7 @@ def test_anonymous_set_fails_as_the_real_mc(sides):
     )
 
 
+@pytest.mark.ci
 def test_anonymous_set_opens_only_the_prefix(sides, container):
     assert_alike(sides, "mb s3/site")
     for key in ("open/a", "closed/a"):

@@ -15,7 +15,7 @@ from tests.support.cluster.cluster_commands import node_id
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
 
 def test_node_that_returns_after_a_fork_applies_only_the_history_of_the_leader(tmp_path: Path) -> None:

@@ -122,7 +122,6 @@ def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     wait_until_mended(first)
 
 
-@pytest.mark.full
 def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     first, second, third = nodes
     wait_until_mended(first)

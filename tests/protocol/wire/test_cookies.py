@@ -110,7 +110,6 @@ def record_everything(server):
     )
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("entry", ["fast", "asgi"])
 def test_cookie_is_in_no_reply_log_or_event(tmp_path, webhook, entry):
     url, events = webhook

@@ -17,7 +17,6 @@ pytestmark = pytest.mark.anyio
 MIB = 1024 * 1024
 
 
-@pytest.mark.ci
 class TestSpreadBackend(ScrubbedStorageKit):
     """A node fulfils the contract of a storage backend. It is alone, because each node deletes only its own
     copies."""
@@ -41,7 +40,6 @@ def is_first(node: Node, ending: int, other: str) -> bool:
     return node.files.copies.others(f"{ending:032x}")[0].id == other
 
 
-@pytest.mark.ci
 async def test_write_is_answered_after_two_holders_have_it(cluster, put, read):
     for id, node in cluster.nodes.items():
         data = random_bytes(3 * MIB + 5)
@@ -67,7 +65,6 @@ async def test_copy_is_sent_while_the_client_sends(cluster):
     await async_wait_for(lambda: not cluster[other].names())
 
 
-@pytest.mark.ci
 async def test_cancelled_write_leaves_nothing_on_any_node(cluster):
     for turns in range(0, 60, 3):
         staged = await cluster["a"].files.stage(cluster["a"].files.new_name(f"{turns:032x}"))

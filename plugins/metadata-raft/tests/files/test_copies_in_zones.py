@@ -57,7 +57,6 @@ async def test_write_stays_in_one_zone_only_after_the_others_have_left_service(c
     assert len(cluster.having(await writing)) == 2
 
 
-@pytest.mark.ci
 async def test_writes_through_the_smallest_node_end_on_their_holders_only(cluster, put, store):
     placement, node = await arrange(cluster, "    ", (1, 2, 2, 3)), cluster["a"]
     node.routes |= MemberRequests(RepairSchedule(node.files, store.engine), store.engine, node.root).routes
@@ -68,7 +67,6 @@ async def test_writes_through_the_smallest_node_end_on_their_holders_only(cluste
     )
 
 
-@pytest.mark.ci
 async def test_repair_after_new_weights_deletes_no_copy_before_the_holders_have_theirs(cluster, fill, store):
     blobs = await fill(24)
     placement = await arrange(cluster, "xxyz", (1, 2, 2, 3))

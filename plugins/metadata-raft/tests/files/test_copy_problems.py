@@ -15,7 +15,7 @@ from tests.support.waiting import async_wait_for
 
 from .conftest import Cluster, Rounds, at_home
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 @contextlib.contextmanager

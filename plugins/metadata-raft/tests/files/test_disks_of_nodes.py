@@ -44,7 +44,6 @@ async def test_node_has_the_room_of_its_best_disk_and_keeps_that_of_the_metadata
     assert disk_set.left_free[first.file_system] == 192 * 1024**2
 
 
-@pytest.mark.ci
 async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read, rounds, caplog):
     blobs = await fill(24)
     disk = move_to_new_disk(cluster["a"])
@@ -66,7 +65,6 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     assert (cluster["a"].names(), names_in(disk)) == (set(), names)
 
 
-@pytest.mark.ci
 async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, store, monkeypatch):
     await fill(6)
     disk = move_to_new_disk(node := cluster["a"])
@@ -89,7 +87,6 @@ async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, s
     assert not node.names()
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("is_stopped", [False, True])
 async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_stopped):
     blobs = await fill(24)
@@ -125,7 +122,6 @@ async def test_node_with_a_missing_disk_deletes_its_surplus_copies(cluster, fill
     assert (repair.let_go, repair.count.surplus, cluster[third].names()) == (1, 0, set())
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("drained", [0, 1], ids=["root_dir", "second disk"])
 async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_strangers(cluster, fill, store, drained):
     node = cluster["a"]

@@ -19,7 +19,7 @@ from tests.support.waiting import async_wait_for
 
 from .conftest import Cluster, Node, at_home
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 MIB, GIB = 1024**2, 1024**3
 NAMES = [f"{ending:032x}" for ending in range(256)]
 

@@ -12,7 +12,6 @@ def holders(placement: Placement) -> list[tuple[str, ...]]:
     return [placement.holders(f"{ending:032x}") for ending in range(256)]
 
 
-@pytest.mark.ci
 @given(members, st.integers(1, 3), st.randoms())
 def test_holders_do_not_depend_on_the_order_of_members(members, replicas, random):
     found = holders(Placement(members, replicas))

@@ -13,7 +13,7 @@ from tests.support.waiting import async_wait_for
 
 from .conftest import Cluster, at_home
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def repair(cluster: Cluster, store: Store) -> dict[str, tuple[int, int, int]]:

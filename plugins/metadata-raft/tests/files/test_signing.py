@@ -134,7 +134,6 @@ async def test_closed_client_keeps_no_connection(cluster):
         client.close()
 
 
-@pytest.mark.ci
 @pytest.mark.anyio
 async def test_nodes_with_tls_refuse_plain_connections_and_unknown_certificates(tmp_path, put, read):
     cluster, one, another = Cluster(tmp_path), tmp_path / "one", tmp_path / "another"
