@@ -61,6 +61,7 @@ TARGET = pytest.StashKey[Target]()
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "second_account: needs credentials of another account")
+    config.addinivalue_line("markers", "ci: `make test` does not run it")
     isolate()
     config.stash[TARGET] = _target()
 

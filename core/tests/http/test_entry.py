@@ -10,7 +10,11 @@ from bleepstore.exchange import EndedReply, Exchange, Reply
 from bleepstore.settings import ServerSettings, Settings
 
 # Each HTTP server has its own code for this, so CI tests both.
-pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("serve", ["fast", "asgi"], indirect=True)]
+pytestmark = [
+    pytest.mark.anyio,
+    pytest.mark.parametrize("serve", ["fast", "asgi"], indirect=True),
+    pytest.mark.ci,
+]
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])

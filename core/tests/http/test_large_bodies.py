@@ -22,7 +22,7 @@ from bleepstore.storage.piece_memory import PieceMemory
 from tests.support.certificates import Authority
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 HEAD = b"PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n"
 END = b"GET /end HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 SIZE = 5 * MIN_IN_PLACE + 17
@@ -116,7 +116,6 @@ async def test_body_of_a_request_that_waits_for_another(serve: Any) -> None:
     assert raw.index(told("/first", b"")) < raw.index(told("/k", DATA)) < raw.index(told("/end", b""))
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("read", [10_007, 1 << 30])
 async def test_body_of_several_pieces_over_tls(
     serve: Any, monkeypatch: Any, tmp_path: Path, read: int

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from tests.support.runs.chance import WITH_FIXTURES, rounds
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])

@@ -7,6 +7,8 @@ from bleepstore.http.wildcards import LONG_TEXT, MAX_SHORT, MIN_JOINED, Names, W
 from hypothesis import given
 from hypothesis import strategies as st
 
+pytestmark = pytest.mark.ci
+
 
 def matches(pattern: str, text: str) -> bool:
     """The definition."""

@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 TIERING = "INTELLIGENT_TIERING"
 PATH = "/bucket?default-storage-class"

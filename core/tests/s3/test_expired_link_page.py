@@ -13,8 +13,6 @@ from botocore.config import Config
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.ci
-
 BROWSER = {"Accept": "text/html,*/*;q=0.8", "User-Agent": "Mozilla/5.0", "Sec-Fetch-Mode": "navigate"}
 OTHERS = (
     {},

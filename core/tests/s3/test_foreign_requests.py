@@ -24,7 +24,7 @@ from bleepstore.s3.router import OperationTable, row
 from bleepstore.testing import emptying, event_recording, initial_state
 from built_in_operations import ROWS
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 VERSION = "x-tigris-snapshot-version"
 
 

@@ -9,7 +9,7 @@ from bleepstore.http.dates import http_date
 from bleepstore.metadata import MetadataEngine
 from bleepstore.s3.upload import complete as completion
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 class Upload:

@@ -12,7 +12,7 @@ from bleepstore.s3.bucket.identified_configurations import MAX_CONFIGURATIONS
 from bleepstore.xml.configuration_set import METRICS, configurations, dump, element
 from bleepstore.xml.shapes import MetricsConfiguration
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def put(house: Any, id: str, more: str = "") -> Any:

@@ -17,7 +17,7 @@ from bleepstore.xml.shapes import CommonPrefix, ListBucketResult, Object
 from hypothesis import given
 from hypothesis import strategies as st
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 ACCOUNTS = ConfiguredAccounts(
     AuthSettings(users=(UserSettings(access_key="k", secret_key="s", user_id="<id>", display_name="a & b"),))
 )

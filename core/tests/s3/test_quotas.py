@@ -10,7 +10,7 @@ from bleepstore.metadata.commands import PutBucketDocument, SetQuota
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 async def limit(house: Any, **quota: int) -> None:

@@ -14,7 +14,7 @@ import pytest
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
 from bleepstore.storage import BackendFailed, OutOfSpace, Unavailable
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 OLD = b"the old object" * 10_000
 NEW = b"the new object" * 200_000
 """Almost three pieces of a body."""

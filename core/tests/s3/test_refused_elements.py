@@ -11,7 +11,7 @@ from bleepstore_features.notifications.checks import UPLOAD_EVENTS
 
 from tests.support.xml_verdicts import REFUSED
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 TAG = "Tag(Key(k) Value(v))"
 UNTIL = "Mode(GOVERNANCE) RetainUntilDate(2200-01-01T00:00:00Z)"

@@ -16,8 +16,6 @@ from bleepstore.s3.unimplemented import SWITCHED_OFF
 from bleepstore.xml.elements import NAMESPACE, elements
 from built_in_operations import REPLIES, REQUESTS, ROWS
 
-pytestmark = pytest.mark.ci
-
 ROOT = Path(__file__).parents[3]
 TABLE = OperationTable(ROWS)
 IMPLEMENTED = [row for row in ROWS if row.handler is not None and row.name not in SWITCHED_OFF]

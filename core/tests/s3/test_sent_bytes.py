@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from tests.support.runs.chance import WITH_FIXTURES
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 MIB = 1024 * 1024
 SIZES = [400_000, 0, 1, 70_000, 2 * MIB + 5, 300]
 """Parts of :func:`parts_of`. Parts of up to 100 KB are inline."""

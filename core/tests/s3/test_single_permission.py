@@ -40,7 +40,7 @@ from core.tests.s3.operation_requests import (
     Request,
 )
 
-pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+pytestmark = pytest.mark.anyio
 
 
 PUTS = {"s3:PutObject"}

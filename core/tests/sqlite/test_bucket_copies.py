@@ -18,7 +18,7 @@ from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.apply.overhead import OF_VERSION
 from bleepstore.testing.metadata.kit_store import OWNER, Store, refused
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture

@@ -11,6 +11,8 @@ from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.schema import connect, open_writer
 
+pytestmark = pytest.mark.ci
+
 
 class Folds:
     """Checkpoints that are counted and can be paused."""

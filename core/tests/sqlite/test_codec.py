@@ -48,6 +48,8 @@ from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+pytestmark = pytest.mark.ci
+
 patient = settings(suppress_health_check=[HealthCheck.too_slow])
 """How long an example takes depends on what else the machine does."""
 

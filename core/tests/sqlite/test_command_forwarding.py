@@ -27,7 +27,7 @@ from bleepstore.sqlite.concurrency.packing import pack
 from core.tests.sqlite.fake_writer import Submit, command, outcome
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])

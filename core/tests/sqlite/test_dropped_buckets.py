@@ -12,7 +12,7 @@ from bleepstore.metadata.watch_commands import WatchBucket
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata.kit_store import START, Store, refused
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture

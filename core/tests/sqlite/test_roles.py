@@ -15,7 +15,7 @@ from bleepstore.testing.metadata import Store
 
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 def store_of(engine: SqliteEngine) -> Store:

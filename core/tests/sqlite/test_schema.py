@@ -19,7 +19,7 @@ from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
 from bleepstore.testing.metadata import Store
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 def store_of(engine: Any) -> Store:
@@ -428,7 +428,6 @@ async def test_long_read_that_is_broken_off_ends_its_thread(
 # --- the write-ahead log -----------------------------------------------------------------------------------
 
 
-@pytest.mark.ci
 async def test_log_is_bounded_while_readers_come_and_go(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -457,7 +456,6 @@ async def test_log_is_bounded_while_readers_come_and_go(
     await asyncio.gather(*readers)
 
 
-@pytest.mark.ci
 async def test_log_that_a_long_read_made_grow_is_given_back(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,6 +11,8 @@ from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.schema import open_writer
 
+pytestmark = pytest.mark.ci
+
 NOTE = "metadata.db-folded"
 LOG = "metadata.db-wal"
 
@@ -126,7 +128,6 @@ def test_note_of_an_earlier_log_finds_an_old_database(start: Start, tmp_path: Pa
         start(killed)
 
 
-@pytest.mark.ci
 def test_killed_server_is_started_again_from_any_state(start: Start, tmp_path: Path) -> None:
     """Before and after each commit and each checkpoint, with and without the note."""
     server = start(tmp_path / "data")

@@ -20,7 +20,7 @@ from bleepstore.upkeep.scrub_progress import RECORD, ScrubProgress
 
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 TURN = DAY // 256
 """The time for a slice if a round takes a day."""
 START = 1000 * DAY
@@ -120,7 +120,6 @@ async def test_slice_without_a_disk_counts_after_its_next_check(server):
     assert len(server.completed) == 1
 
 
-@pytest.mark.ci
 async def test_slow_slices_follow_without_pause_and_complete_their_round(server):
     seen = await server.run(256, takes=TURN * 5)
     assert all(later - earlier == TURN * 5 for (_, earlier), (_, later) in pairwise(seen))
@@ -145,7 +144,6 @@ def test_record_that_cannot_be_written_is_no_error(tmp_path):
     ScrubProgress.load(tmp_path, START).save(tmp_path)
 
 
-@pytest.mark.ci
 async def test_unlisted_damage_ends_only_after_a_whole_round_without_damage(server):
     state = '["", "bucket", "key", null, null, null]'
     more = Problem(kind="damaged-object", subject=MORE, severity="critical", text="", remedy="", state=state)
@@ -157,7 +155,6 @@ async def test_unlisted_damage_ends_only_after_a_whole_round_without_damage(serv
     assert not server.services.problems.recorded()
 
 
-@pytest.mark.ci
 async def test_round_with_damaged_metadata_is_not_complete(server, monkeypatch):
     async def find_damage():
         return ["row 5 is missing from an index"]

@@ -18,7 +18,7 @@ from bleepstore.upkeep.event_delivery import delivery, drop_surplus_events
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 class Sink(EventSink):

@@ -13,7 +13,6 @@ QUICK = (
     # Unit tests of requests and permissions
     "core/tests/auth",
     "core/tests/http",
-    "core/tests/s3",
     "core/tests/xml",
     # The store, and the code that deletes data
     "core/tests/keys",
@@ -24,7 +23,6 @@ QUICK = (
     "core/tests/upkeep",
     "plugins/backend-local/tests/backups/test_pruning_policy.py",
     "plugins/backend-local/tests/test_writing.py",
-    "plugins/features/tests/lifecycle",
     # One real server: the S3 API, and the permissions of users
     "tests/e2e",
     "tests/access/iam/test_object_rights.py",

@@ -12,7 +12,7 @@ from bleepstore.objects.checksums import GROUP_SIZE
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.testing.memory_upstream import Upstream
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 SMALL, LARGE = b"small", bytes(range(256)) * 16_384
 
@@ -74,7 +74,6 @@ async def put_in_parts(server, *parts: bytes, **headers: str) -> None:
     assert checksum.type == ("COMPOSITE" if headers else "FULL_OBJECT")
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(
     "headers", [{}, {"x_amz_checksum_algorithm": "CRC32"}], ids=["CRC64NVME", "composite"]
 )
@@ -83,7 +82,6 @@ async def test_damaged_multipart_object_is_compared_with_the_checksums_of_its_pa
     await assert_noticed(server, LARGE * 2 + b"the end", caplog)
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize("upstream", [Upstream(content_tokens=True)], ids=["ETags"])
 async def test_damaged_object_is_noticed_after_others_wrote_the_same_parts_again(server, caplog, upstream):
     """The new row has no parts, so it keeps the checksum that was combined from the old parts."""

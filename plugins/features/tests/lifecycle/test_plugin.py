@@ -27,7 +27,6 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.ci
 def test_store_without_rules_and_targets_imports_neither_task_nor_clients(tmp_path):
     modules = json.loads(subprocess.check_output([sys.executable, "-c", SERVE, tmp_path], timeout=60))
     files = {
