@@ -1,6 +1,6 @@
 import pytest
-from bleepstore.testing.s3.areas import listing
 from bleepstore.testing.s3.areas.listing import *
+from bleepstore.testing.s3.areas.listing import test_keys_beyond_the_first_page_are_on_the_next
 
 # It writes more than a thousand objects.
-pytest.mark.ci(listing.test_keys_beyond_the_first_page_are_on_the_next)
+pytest.mark.ci(test_keys_beyond_the_first_page_are_on_the_next)
