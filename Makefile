@@ -36,7 +36,7 @@ help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
 	@echo "make check                                     check format, lint, types and imports"
 	@echo "make format                                    format the code"
-	@echo "make test                                      run the quick tests (aim: 2 minutes)"
+	@echo "make test [OPTIONS=\"-k NAME\"]                  run the quick tests (aim: 2 minutes)"
 	@echo "make test-full [SUITE=NAME] [SEED=N] [RESUME=1]   run all tests, or those of one suite, with all rounds"
 	@echo
 	@echo "Less often needed:"

@@ -10,10 +10,10 @@ permissions:
   contents: read
 
 jobs:
-  # All tests, with all rounds and a new seed. The log has the command that repeats a failure.
+  # All tests, with all rounds and a new seed. The log has the seed that repeats a failure.
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v6
         with:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import collections
 import contextlib
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -73,7 +74,7 @@ def try_mutants(copy: WorkingCopy, mutants: list[Mutant], paths: list[str] | Non
     LAST_SURVIVORS.write_text("\n".join(unexplained))
     print(", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()))
     if unexplained:
-        print("Give each survivor a test, or a reason in survivors.toml. Then run `make mutants AGAIN=1`.")
+        print("Give each survivor a test, or a reason in survivors.toml. Then repeat with AGAIN=1.")
         return 1
     return 0
 
@@ -86,7 +87,7 @@ def select_mutants(root: Path, options: argparse.Namespace) -> list[Mutant]:
         mutants = [mutant for mutant in mutants if mutant.name in names]
     sample = mutants[: options.count]
     if not sample:
-        sys.exit("No code matches this selection.")
+        sys.exit("None of the code in areas.toml matches this selection.")
     if options.command == "mutants":
         print(f"{len(sample)} of {len(mutants)} mutants, with the seed {options.seed}")
     return sample
@@ -102,6 +103,10 @@ def main() -> int:
     parser.add_argument("--count", type=int)
     parser.add_argument("--again", action="store_true")
     options = parser.parse_args()
+    try:
+        re.compile(options.only)
+    except re.error as error:
+        sys.exit(f"ONLY is not a regular expression: {error}")
 
     with tempfile.TemporaryDirectory() as folder:
         copy = WorkingCopy(Path(folder))

@@ -50,9 +50,11 @@ providers._get_local_constants = lambda: providers._local_constants
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
     if SEED:
+        if not SEED.isdecimal():
+            raise pytest.UsageError(f"the seed must be a whole number, not {SEED!r}")
         config.option.hypothesis_seed = SEED
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if SEED:
-        terminalreporter.write_line(f"To test the same examples again: make test-full SEED={SEED}")
+        terminalreporter.write_line(f"To test the same examples again, use SEED={SEED}")

@@ -19,13 +19,17 @@ LONG_SIMULATIONS = ("tests/faults/backups/year", "tests/modes/folders/seeded")
 RECORDS = Path(".pytest_cache/passed-suites")
 
 
+def files_with_tests(folder: Path) -> list[Path]:
+    return [*folder.rglob("test_*.py"), *folder.rglob("*_test.py")]  # pytest collects both
+
+
 def all_suites() -> list[Path]:
     patterns = ["core/tests", "plugins/*/tests", "tests/*", *(f"tests/{group}/*" for group in GROUPS)]
     suites = []
     for pattern in (*patterns, *LONG_SIMULATIONS):
         for folder in sorted(Path().glob(pattern)):
             is_group = folder.parent == Path("tests") and folder.name in GROUPS
-            if not is_group and any(folder.rglob("test_*.py")):
+            if not is_group and files_with_tests(folder):
                 suites.append(folder)
     return suites
 

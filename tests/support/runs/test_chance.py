@@ -36,7 +36,7 @@ def test_examples_depend_only_on_the_seed(pytester, monkeypatch):
         monkeypatch.setenv("TEST_ROUNDS", rounds)
         done = pytester.runpytest_subprocess("-p", "tests.support.runs.chance", *options)
         done.assert_outcomes(passed=1)
-        assert (f"make test-full SEED={seed}" in done.stdout.str()) == bool(seed)
+        assert (f"use SEED={seed}" in done.stdout.str()) == bool(seed)
         lines = (pytester.path / "examples").read_text().splitlines()
         (pytester.path / "examples").unlink()
         return lines

@@ -23,8 +23,11 @@ def run(*options, codes=(0, 0, 0)):
 
 def test_each_test_file_is_in_a_suite(monkeypatch, pytestconfig):
     monkeypatch.chdir(ROOT)
-    files = {file for folder in pytestconfig.getini("testpaths") for file in Path(folder).rglob("test_*.py")}
-    assert files == {file for suite in suites.all_suites() for file in suite.rglob("test_*.py")}
+    folders = [Path(folder) for folder in pytestconfig.getini("testpaths")]
+    files = {file for folder in folders for file in suites.files_with_tests(folder)}
+    reached = {file for suite in suites.all_suites() for file in suites.files_with_tests(suite)}
+    assert not files - reached, "move these files into the folder of a suite, such as tests/features/NAME"
+    assert not reached - files, "add their folder to testpaths in pyproject.toml"
 
 
 def test_run_continues_after_a_failure_and_resumes_with_the_failed_suite():
