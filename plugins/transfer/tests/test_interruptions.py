@@ -121,7 +121,6 @@ def test_partial_files_are_not_imported_and_removed_by_the_next_export(make_plac
     assert not list(out.glob(f"{PARTIAL}*"))
 
 
-@pytest.mark.full
 def test_two_exports_into_one_tree_do_not_disturb_each_other(make_place, tree, tmp_path):
     import fcntl
 

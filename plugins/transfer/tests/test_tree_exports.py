@@ -117,7 +117,6 @@ def test_export_has_latest_versions_and_reports_number_of_older_ones(make_place,
     assert files(tmp_path / "out")["photos/k"] == b"333"
 
 
-@pytest.mark.full
 def test_import_of_an_export_gives_back_every_object(full, make_place, tmp_path):
     out = tmp_path / "out"
     full.run("export", out)

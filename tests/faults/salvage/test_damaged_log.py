@@ -87,7 +87,6 @@ def test_printed_salvage_runs_if_database_and_objects_are_apart(killed, tmp_path
     assert "14 objects" in run(*(tmp_path / "new" if word == "NEW" else word for word in words), status=1)
 
 
-@pytest.mark.full
 def test_cluster_leave_refuses_a_damaged_log_and_keeps_it(killed) -> None:
     content = damage_log(killed.data)
     with pytest.raises(CommandFailed, match=REFUSAL):

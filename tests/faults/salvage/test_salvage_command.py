@@ -124,7 +124,6 @@ def test_damaged_backup_can_be_salvaged(old: ServerProcess, new: ServerProcess) 
     assert read_all(new.start()) == OBJECTS
 
 
-@pytest.mark.full
 def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: ServerProcess) -> None:
     s3 = client(old)
     for key in ("wrong", "right"):
@@ -166,7 +165,6 @@ def test_running_server_used_directory_and_foreign_backup_are_refused(
     assert (foreign.returncode, "belongs to another store" in foreign.stderr) == (2, True)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("failure", [OSError(errno.ENOSPC, "No space left on device"), KeyboardInterrupt()])
 def test_failure_leaves_the_new_directory_empty(
     old: ServerProcess, new: ServerProcess, monkeypatch: pytest.MonkeyPatch, failure: BaseException
@@ -180,7 +178,6 @@ def test_failure_leaves_the_new_directory_empty(
     assert list(data(new).iterdir()) == []
 
 
-@pytest.mark.full
 def test_server_refuses_the_directory_of_a_killed_salvage(old: ServerProcess, new: ServerProcess) -> None:
     old.stop()
     program = (

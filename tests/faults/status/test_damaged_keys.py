@@ -188,7 +188,7 @@ def test_rotation_by_a_release_is_not_damage_and_the_release_restores(new_store,
     assert "is damaged in the store" in store.without_key("backup", store.data, store.folder, status=1)
 
 
-@pytest.mark.parametrize("change", ["rotation", "wrapping"])
+@pytest.mark.parametrize("change", [pytest.param("rotation", marks=pytest.mark.ci), "wrapping"])
 def test_old_form_is_in_no_file_of_the_backup_and_kept_states_stay_readable(new_store, change):
     store = new_store(has_root_key=change == "rotation")
     store.fill()
@@ -213,6 +213,7 @@ def test_old_form_is_in_no_file_of_the_backup_and_kept_states_stay_readable(new_
     assert store.exported(state) == BODIES
 
 
+@pytest.mark.ci
 def test_store_rolled_back_before_a_rotation_leaves_the_keys_of_the_kept_state(new_store):
     store = new_store()
     store.fill()
