@@ -91,6 +91,23 @@ async def test_import_of_a_volume_replaces_or_hides_a_version_only_with_overwrit
     assert await decisions(items, history=history, overwrite=True) == with_overwrite
 
 
+@pytest.mark.parametrize("items", [[item(version="id")], [item(), item(version="id")]])
+async def test_versions_are_compared_by_id_even_before_the_bucket_has_versioning(items):
+    metadata = AsyncMock()
+    metadata.object.return_value = (None, ROW)
+    metadata.replication.key_history.return_value = NO_HISTORY
+    decided = await decide(Mock(metadata=metadata), Mock(documents={}), items, overwrite=False)
+    assert [decision.kind for decision in decided] == [NEW] * len(items)
+
+
+async def test_store_without_version_ids_compares_the_latest_object():
+    metadata = AsyncMock(replication=None)
+    metadata.object.return_value = (None, ROW)
+    items = [item(size=11, version="id")]
+    decided = await decide(Mock(metadata=metadata), Mock(documents={}), items, overwrite=False)
+    assert [decision.kind for decision in decided] == [CHANGED]
+
+
 async def state_at_server(reply, row=ROW):
     endpoint = Mock(call=AsyncMock(side_effect=[reply]))
     return await EndpointTarget(endpoint, BucketPrefix("bucket", "")).state(None, row)

@@ -184,22 +184,34 @@ def test_missing_replaces_only_bad_files_and_only_with_intact_ones(stopped):
         assert (stopped.data / blob).read_bytes() == before[blob]
 
 
+async def copy_as_node(stopped, blobs_of_other_nodes):
+    """Returns the number of faults."""
+    cluster = MemoryBackend(Memory(blobs=blobs_of_other_nodes))
+    source = LocalBackend(stopped.data / "objects")
+    async with started(stopped.folder / "objects", "store") as target:
+        copy = BlobCopy(stopped.data / "metadata.db", source, target, verify=True, elsewhere=cluster)
+        return await copy.run()
+
+
+@pytest.mark.parametrize("has_damaged_copy", [False, True])
 @pytest.mark.parametrize("how", ["changed", "missing"])
-def test_node_takes_a_bad_file_from_another_node(stopped, how):
+def test_node_takes_a_bad_file_from_another_node(stopped, how, has_damaged_copy):
     blob = stopped.put_file("photo")
     intact = (stopped.data / blob).read_bytes()
+    if has_damaged_copy:
+        asyncio.run(copy_as_node(stopped, {}))
+        damage(stopped.folder / blob)
     damage(stopped.data / blob, how)
-    cluster = MemoryBackend(Memory(blobs={blob.name: bytes(LARGE)}))
-
-    async def copy():
-        source = LocalBackend(stopped.data / "objects")
-        async with started(stopped.folder / "objects", "store") as target:
-            return await BlobCopy(
-                stopped.data / "metadata.db", source, target, verify=True, elsewhere=cluster
-            ).run()
-
-    assert asyncio.run(copy()) == 0
+    assert asyncio.run(copy_as_node(stopped, {blob.name: bytes(LARGE)})) == 0
     assert (stopped.folder / blob).read_bytes() == intact
+
+
+def test_node_with_an_intact_file_repairs_its_copy_without_other_nodes(stopped):
+    blob = stopped.put_file("photo")
+    asyncio.run(copy_as_node(stopped, {}))
+    damage(stopped.folder / blob)
+    assert asyncio.run(copy_as_node(stopped, {})) == 0
+    assert (stopped.folder / blob).read_bytes() == (stopped.data / blob).read_bytes()
 
 
 def test_damaged_small_object_is_not_replaced_by_a_damaged_copy(stopped):

@@ -450,6 +450,15 @@ async def test_temporary_files_are_removed(services_of, store, bucket, reports, 
     assert list(tmp_path.glob(f"{FOLDER}*")) == []
 
 
+def test_other_folders_of_the_data_directory_are_kept(tmp_path):
+    folders = [tmp_path / name for name in ("objects", f"objects/{FOLDER}1", "inventory", f"old-{FOLDER}1")]
+    for folder in folders:
+        folder.mkdir()
+    with reports_module._temporary_folder(tmp_path):
+        pass
+    assert set(tmp_path.rglob("*")) == set(folders)
+
+
 async def test_cancelled_report_kills_its_program(services, store, bucket, reports, keys_of, monkeypatch):
     started = asyncio.Event()
     popen = reports_module.subprocess.Popen
