@@ -104,6 +104,7 @@ def test_backup_of_several_disks_syncs_its_copies_and_notes(stopped, other_disk,
     disk = tmp_path / "second"
     disk.mkdir()
     add_disk(stopped.data / "objects", disk)
+    (stopped.data / blob).rename(disk / blob.relative_to("objects"))
     synced = []  # SyncedFiles would search all folders of blobs for each of their syncs
     replace_syncs(monkeypatch, lambda descriptor: synced.append(os.fstat(descriptor)))
     stopped.back_up()
