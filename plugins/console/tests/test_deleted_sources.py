@@ -64,3 +64,11 @@ async def test_refused_move_deletes_its_copy_only_if_both_objects_are_unchanged(
     source = Source("bucket", Mock(key="source", etag="copied"))
     assert await mover._withdraw(source, Location("bucket", "copy"), Written("written")) == is_deleted
     assert ("copy" not in bucket.etags) == is_deleted
+
+
+async def test_missing_source_counts_as_deleted_but_a_refusal_does_not():
+    errors = [ClientError(404, "NoSuchKey", ""), ClientError(403, "AccessDenied", "denied")]
+    mover = Mover(Mock(request=AsyncMock(side_effect=errors)), is_bleepstore=True)
+    await mover.delete(Location("bucket", "source"), "copied")
+    with pytest.raises(ClientError, match="denied"):
+        await mover.delete(Location("bucket", "source"), "copied")

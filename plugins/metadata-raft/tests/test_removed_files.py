@@ -12,6 +12,7 @@ from bleepstore_metadata_raft.cli.leave import stopped_node
 from bleepstore_metadata_raft.damaged_database import DatabaseRepair, open_or_set_aside
 from bleepstore_metadata_raft.log_role import log_folder
 from bleepstore_metadata_raft.metadata_copy import remove_copies
+from bleepstore_metadata_raft.node_identity import drain_path, removal_path
 
 pytestmark = pytest.mark.anyio
 IN_USE = {"metadata.db", "metadata.db-wal"}
@@ -98,3 +99,11 @@ async def test_start_removes_only_earlier_generations_of_the_log(tmp_path, monke
     with pytest.raises(InterruptedError):
         await server.start()
     assert names_in(tmp_path) == {*stores[generation:], "server.conf"}
+
+
+@pytest.mark.parametrize("mark", [removal_path, drain_path])
+def test_changed_node_is_no_longer_marked_as_removed_or_drained(database, mark):
+    mark(database).touch()
+    with stopped_node(database):
+        pass
+    assert not mark(database).exists()

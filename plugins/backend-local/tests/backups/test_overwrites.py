@@ -26,6 +26,8 @@ def damage(path, how="changed"):
         path.write_bytes(bytes([content[0] ^ 1]) + content[1:])
     elif how == "cut":
         path.write_bytes(content[:100])
+    elif how == "folder":
+        path.mkdir()
 
 
 def replace_in(path, old, new):
@@ -194,7 +196,7 @@ async def copy_as_node(stopped, blobs_of_other_nodes):
 
 
 @pytest.mark.parametrize("has_damaged_copy", [False, True])
-@pytest.mark.parametrize("how", ["changed", "missing"])
+@pytest.mark.parametrize("how", ["changed", "missing", "folder"])
 def test_node_takes_a_bad_file_from_another_node(stopped, how, has_damaged_copy):
     blob = stopped.put_file("photo")
     intact = (stopped.data / blob).read_bytes()
