@@ -450,6 +450,15 @@ async def test_temporary_files_are_removed(services_of, store, bucket, reports, 
     assert list(tmp_path.glob(f"{FOLDER}*")) == []
 
 
+def test_folder_of_a_user_with_the_same_prefix_is_kept(tmp_path):
+    notes = tmp_path / f"{FOLDER}20261231/notes.csv"
+    notes.parent.mkdir()
+    notes.write_text("notes")
+    with reports_module._temporary_folder(tmp_path):
+        pass
+    assert notes.read_text() == "notes"
+
+
 def test_other_folders_of_the_data_directory_are_kept(tmp_path):
     folders = [tmp_path / name for name in ("objects", f"objects/{FOLDER}1", "inventory", f"old-{FOLDER}1")]
     for folder in folders:

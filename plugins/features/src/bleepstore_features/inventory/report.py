@@ -183,9 +183,11 @@ def _temporary_folder(directory: Path | None) -> Iterator[Path]:
 
     The lock on a folder ends with its process.
     """
-    for left in [] if directory is None else directory.glob(f"{FOLDER}*"):
-        with suppress(OSError), _locked(left):
-            shutil.rmtree(left)
+    if directory is not None:
+        # A user's folder can have such a name too, but not the file that each report writes first.
+        for versions in list(directory.glob(f"{FOLDER}*/{VERSIONS}")):
+            with suppress(OSError), _locked(versions.parent):
+                shutil.rmtree(versions.parent)
     folder = Path(tempfile.mkdtemp(prefix=FOLDER, dir=directory)).absolute()
     with _locked(folder):
         try:
