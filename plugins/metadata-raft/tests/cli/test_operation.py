@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.terminal import CommandFailed
-from bleepstore_metadata_raft.cli import cluster_client, remove
+from bleepstore_metadata_raft.cli import cluster_client, export, remove
 from bleepstore_metadata_raft.cli.status import describe
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
 
@@ -77,6 +77,42 @@ def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path
     assert scrub.returncode == 0, scrub.stdout + scrub.stderr
     code, text = cluster(nodes[1], "export", str(single.directory / "data"))
     assert (code, "there is a store already" in text) == (2, True), text
+
+
+def interrupt_export(node: Node, directory: Path) -> None:
+    def fail(*_: object) -> None:
+        raise CommandFailed("interrupted")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(export, "_move_into_place", fail)
+        assert "interrupted" in cluster(node, "export", str(directory))[1]
+
+
+@pytest.mark.system
+def test_interrupted_export_can_be_repeated(nodes: list[Node], tmp_path: Path) -> None:
+    interrupt_export(nodes[1], tmp_path / "data")
+    code, text = cluster(nodes[1], "export", str(tmp_path / "data"))
+    assert code == 0, text
+
+
+@pytest.mark.system
+def test_export_keeps_a_store_that_was_used_after_an_interruption(nodes: list[Node], tmp_path: Path) -> None:
+    interrupt_export(nodes[1], tmp_path / "data")
+    (tmp_path / "tree/notes").mkdir(parents=True)
+    (tmp_path / "tree/notes/today").write_text("new")
+    assert main(["import", str(tmp_path / "data"), str(tmp_path / "tree")]) == 0
+    code, text = cluster(nodes[1], "export", str(tmp_path / "data"))
+    assert (code, "there is a store already" in text) == (2, True), text
+
+
+@pytest.mark.system
+def test_export_keeps_a_folder_of_the_user_named_incoming(nodes: list[Node], tmp_path: Path) -> None:
+    letter = tmp_path / "incoming/letter.txt"
+    letter.parent.mkdir()
+    letter.write_text("letter")
+    code, text = cluster(nodes[1], "export", str(tmp_path))
+    assert letter.read_text() == "letter"
+    assert (code, str(letter) in text) == (2, True), text
 
 
 def blobs(nodes: list[Node]) -> dict[str, list[Path]]:

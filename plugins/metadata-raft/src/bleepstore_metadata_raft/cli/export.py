@@ -18,6 +18,7 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.scan import Scan
+from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.storage import ENDINGS, BlobMissing
 from bleepstore.storage.disk_files import sync_folder
 from bleepstore.terminal import (
@@ -60,8 +61,7 @@ async def _export(options: Namespace, directory: Path) -> None:
     settings: Settings = options.settings
     single = replace(settings, metadata=replace(settings.metadata, engine="sqlite"))
     database, incoming = directory / "metadata.db", directory / "incoming"
-    if database.exists() and not incoming.exists():
-        raise CommandFailed(f"{database}: there is a store already; use a new directory")
+    _check_directory(database, incoming, settings)
     with client_of(settings) as (client, known):
         serving = (await status_in_service(client, known)).serving
         client.membership.update(serving, 1, ())
@@ -89,6 +89,18 @@ async def _export(options: Namespace, directory: Path) -> None:
         _move_into_place(copy, database)
         text = f"{directory}: ready for a single server with metadata.engine: sqlite"
         print_outcome({"directory": str(directory)}, text, *precautions.lines(), as_json=options.json)
+
+
+def _check_directory(database: Path, incoming: Path, settings: Settings) -> None:
+    """Raise CommandFailed if the export would replace more than the files of an interrupted one."""
+    if database.exists():
+        # A server may have used the empty store since the interruption.
+        can_continue = incoming.exists() and is_unused(database, None, settings.buckets)
+        if not can_continue:
+            raise CommandFailed(f"{database}: there is a store already; use a new directory")
+    for path in incoming.glob("*"):
+        if not path.name.startswith(f"{database.name}-copy-"):
+            raise CommandFailed(f"{path}: the export would delete this; use a new directory")
 
 
 def _move_into_place(copy: Path, database: Path) -> None:
