@@ -18,7 +18,7 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.scan import Scan
-from bleepstore.sqlite.unused_store import is_unused
+from bleepstore.sqlite.unused_store import configured_buckets, is_unused
 from bleepstore.storage import ENDINGS, BlobMissing
 from bleepstore.storage.disk_files import sync_folder
 from bleepstore.terminal import (
@@ -95,7 +95,7 @@ def _check_directory(database: Path, incoming: Path, settings: Settings) -> None
     """Raise CommandFailed if the export would replace more than the files of an interrupted one."""
     if database.exists():
         # A server may have used the empty store since the interruption.
-        can_continue = incoming.exists() and is_unused(database, None, settings.buckets)
+        can_continue = incoming.exists() and is_unused(database, None, configured_buckets(settings))
         if not can_continue:
             raise CommandFailed(f"{database}: there is a store already; use a new directory")
     for path in incoming.glob("*"):
