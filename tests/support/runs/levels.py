@@ -113,4 +113,4 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if config.option.levels == ["quick"]:
         # The paths that were not collected do not count as deselected, even if the user has named them.
-        terminalreporter.write_line("Only quick tests ran. To run all tests of a path: .venv/bin/pytest PATH")
+        terminalreporter.write_line("Only quick tests are selected. For all levels: .venv/bin/pytest PATH")
