@@ -17,7 +17,7 @@ jobs:
   ci:
     name: .ci/run (Linux, Python 3.11)
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
