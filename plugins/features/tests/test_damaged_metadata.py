@@ -22,7 +22,9 @@ pytestmark = pytest.mark.anyio
 EXPIRE = {"expiration": shapes.LifecycleExpiration(days=3)}
 TIDY = {
     "expiration": shapes.LifecycleExpiration(expired_object_delete_marker=True),
-    "noncurrent_version_expiration": shapes.NoncurrentVersionExpiration(noncurrent_days=1),
+    "noncurrent_version_expiration": shapes.NoncurrentVersionExpiration(
+        noncurrent_days=1, newer_noncurrent_versions=1
+    ),
 }
 ABORT = {"abort_incomplete_multipart_upload": shapes.AbortIncompleteMultipartUpload(days_after_initiation=3)}
 NOT_UTF8 = "CAST(x'ff' AS TEXT)"
