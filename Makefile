@@ -13,9 +13,10 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 CLOUDS := plugins/backend-aws plugins/backend-gcp plugins/backend-azure
 PLUGINS := $(CLOUDS) plugins/metadata-raft plugins/select
 DEFAULT_PLUGINS := plugins/backend-local plugins/backend-files plugins/features plugins/console plugins/minio-compat plugins/transfer
+BUNDLED_PLUGINS := plugins/admin plugins/iam plugins/testing plugins/upkeep
 PROJECTS := pyproject.toml core/pyproject.toml core/src/bleepstore/__init__.py $(DEFAULT_PLUGINS:=/pyproject.toml) \
 	constraints.txt
-SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests tools examples
+SOURCES := conftest.py packaging core $(BUNDLED_PLUGINS) $(DEFAULT_PLUGINS) $(PLUGINS) tests tools examples
 
 # Continuous integration replaces PYTEST by a program that repeats tests that timed out. Three processes keep two
 # processors busy, because many tests wait for a server. A process without tests takes over tests of the others.
@@ -202,7 +203,7 @@ test-asgi: $(VENV)/.tests
 check: $(VENV)/.development
 	$(BIN)/ruff format --check $(SOURCES)
 	$(BIN)/ruff check $(SOURCES)
-	$(BIN)/mypy core/src $(DEFAULT_PLUGINS:=/src) $(PLUGINS:=/src) examples/backend-sqlitefs/src
+	$(BIN)/mypy core/src $(BUNDLED_PLUGINS:=/src) $(DEFAULT_PLUGINS:=/src) $(PLUGINS:=/src) examples/backend-sqlitefs/src
 	$(BIN)/lint-imports
 
 format: $(VENV)/.development

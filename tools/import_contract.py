@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.testing.published import may_import
 from grimp import ImportGraph
 from importlinter import Contract, ContractCheck, fields, output
@@ -43,5 +44,6 @@ class PublishedImports(Contract):
             for importer in (package, *graph.find_descendants(package)):
                 for imported in graph.find_modules_directly_imported_by(importer):
                     project, _, name = imported.partition(".")
-                    if project == "bleepstore" and name and not may_import(name):
+                    is_private_in_core = project == "bleepstore" and name and not may_import(name)
+                    if is_private_in_core or project in BUNDLED:
                         yield importer, imported

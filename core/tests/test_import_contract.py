@@ -3,7 +3,7 @@
 import tomllib
 
 import pytest
-from bleepstore.app.built_in_names import PACKAGES
+from bleepstore.optional.own_packages import BUNDLED, PACKAGES
 
 from tests.support.repository import ROOT
 
@@ -14,7 +14,8 @@ MAX_PRIVATE_MODULES = 89
 def test_all_our_plugins_share_one_list_of_private_modules_within_the_maximum():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     contracts = [contract for contract in contracts if contract["type"] == "published_imports"]
-    assert {name for contract in contracts for name in contract["importers"]} == PACKAGES - {"bleepstore"}
+    importers = {name for contract in contracts for name in contract["importers"]}
+    assert importers == PACKAGES - BUNDLED - {"bleepstore"}
     (listed,) = (contract["private_modules"] for contract in contracts if "private_modules" in contract)
     assert len(listed) <= MAX_PRIVATE_MODULES, "to import a further private module, remove another import"
 

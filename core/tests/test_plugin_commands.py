@@ -93,7 +93,7 @@ BROKEN = [
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        "needs version 9.0 of the plugin API, and this release has 2.7",
+        "needs version 9.0 of the plugin API, and this release has 2.8",
     ),
     (
         "misspelt",
@@ -141,7 +141,7 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     done = run_with(distribution("shop-old", plugin="broken", requires_api="(9, 0)"), *command)
     assert done.returncode == code
     assert text in done.stdout
-    reason = "needs version 9.0 of the plugin API, and this release has 2.7; continuing without this plugin"
+    reason = "needs version 9.0 of the plugin API, and this release has 2.8; continuing without this plugin"
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 
 

@@ -21,7 +21,14 @@ LIBRARIES = (
     "xml.etree.ElementTree",
 )
 """Servers and commands import these at their first use."""
-PACKAGES = ("bleepstore_features", "bleepstore_transfer", "bleepstore_backend_local")
+PACKAGES = (
+    "bleepstore_admin",
+    "bleepstore_iam",
+    "bleepstore_upkeep",
+    "bleepstore_features",
+    "bleepstore_transfer",
+    "bleepstore_backend_local",
+)
 UNUSED = (
     "bleepstore.testing",
     "bleepstore_features.notifications.amqp",

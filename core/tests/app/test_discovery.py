@@ -188,9 +188,9 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
 @pytest.mark.parametrize(
     ("requires_api", "reason"),
     [
-        ("(3, 0)", "needs version 3.0 of the plugin API, and this release has 2.7"),
-        ("(0, 9)", "needs version 0.9 of the plugin API, and this release has 2.7"),
-        ("(2, 8)", "needs version 2.8 of the plugin API, and this release has 2.7"),
+        ("(3, 0)", "needs version 3.0 of the plugin API, and this release has 2.8"),
+        ("(0, 9)", "needs version 0.9 of the plugin API, and this release has 2.8"),
+        ("(2, 9)", "needs version 2.9 of the plugin API, and this release has 2.8"),
         ("None", "must state the plugin API that it needs: requires_api = (MAJOR, MINOR)"),
         ("'1.0'", "must state the plugin API that it needs: requires_api = (MAJOR, MINOR)"),
     ],

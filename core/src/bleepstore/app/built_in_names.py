@@ -93,6 +93,9 @@ ADDED: dict[Version, dict[str, str]] = {
         """,
         "operation": "GetBucketDefaultStorageClass GetPart PutBucketDefaultStorageClass",
     },
+    (2, 8): {
+        "plugin": "cleanup endpoints iam",
+    },
 }
 """The names that each version added, by kind. The version of a name is that of its first release.
 

@@ -10,6 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, lru_cache
+from importlib.util import find_spec
 from typing import Any
 
 import pluggy
@@ -23,7 +24,8 @@ from bleepstore.app.name_claims import Claims
 from bleepstore.app.plugin_manager import Manager
 from bleepstore.config.setting_values import nearest
 from bleepstore.optional import parts
-from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT
+from bleepstore.optional.own_packages import BUNDLED
+from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT, CommandSpec, hookimpl
 from bleepstore.terminal import CommandFailed
 
 CORE, FEATURES = "bleepstore-core", parts.FEATURES_PACKAGE
@@ -31,8 +33,9 @@ OF_THE_CORE = (CORE, FEATURES, "bleepstore-transfer")
 """These distributions were one in release 0.4. Their plugins come first, and ``bleepstore-core:NAME`` means
 any of them."""
 OLD_NAMES = {
+    "admin": ("admin", "endpoints"),
     "notify": ("notifications",),
-    "upkeep": ("upkeep", "access_log", "analytics", "inventory", "lifecycle"),
+    "upkeep": ("upkeep", "cleanup", "access_log", "analytics", "inventory", "lifecycle"),
 }
 """Names in ``plugins.disabled`` of earlier releases, and the plugins that do their work now."""
 
@@ -80,9 +83,16 @@ class Plugins(HashableValue):
 def installed_plugins() -> Sequence[EntryPoint]:
     """The entry points of all plugins. See https://docs.python.org/3/library/importlib.metadata.html."""
     try:
-        return tuple(entry_points(group=PROJECT))
+        points: Iterable[EntryPoint] = entry_points(group=PROJECT)
     except Exception:  # the library reads all distributions, and its errors depend on its version
-        return _plugins_beside_damaged_metadata()
+        points = _plugins_beside_damaged_metadata()
+    return tuple(point for point in points if not _is_removed(point))
+
+
+def _is_removed(point: EntryPoint) -> bool:
+    """Whether the package of a bundled plugin was deleted. None of them decides about access."""
+    package = point.module.partition(".")[0]
+    return package in BUNDLED and find_spec(package) is None
 
 
 def _plugins_beside_damaged_metadata() -> Sequence[EntryPoint]:
@@ -162,6 +172,14 @@ def is_feature(point: EntryPoint) -> bool:
     return _distribution(point) == FEATURES or (_distribution(point), point.name) == (CORE, "rehearsal")
 
 
+def permanent_commands(point: EntryPoint) -> Sequence[CommandSpec]:
+    """The commands that exist even if their plugin is disabled, because they can call another server."""
+    is_bundled = point.module.partition(".")[0] in BUNDLED
+    if not (is_bundled or is_feature(point)):
+        return ()
+    return getattr(load_feature(point), "commands", ())
+
+
 def load_feature(point: EntryPoint) -> Any:
     """The plugin of a feature, or ``None`` if its import fails. Discovery reports that if it is enabled."""
     try:
@@ -172,6 +190,17 @@ def load_feature(point: EntryPoint) -> Any:
 
 def _order(point: EntryPoint) -> tuple[bool, str, bool, str]:
     return not is_core(point), point.name, not is_built_in(point.module), point.module
+
+
+class _OnlyCommands:
+    """Stands in for a disabled plugin, so that its permanent commands keep their names."""
+
+    def __init__(self, commands: Sequence[CommandSpec]) -> None:
+        self._commands = commands
+
+    @hookimpl
+    def bleepstore_commands(self) -> Iterable[CommandSpec]:
+        return self._commands
 
 
 class _Registry:
@@ -197,7 +226,10 @@ class _Registry:
             if enabled:
                 self.inventory[name] = replace(plugin, registers=_register(self.manager, point, name))
             elif not is_feature(point):
-                return
+                commands = permanent_commands(point)
+                if not commands:
+                    return
+                self.manager.register(_OnlyCommands(commands), name)
             elif feature := load_feature(point):
                 self.manager.register(feature.when_disabled(), name)
                 self.manager.disabled_features.add(name)
@@ -222,7 +254,7 @@ class _Registry:
         titles = {
             name: f"plugin {plugin.name} of {plugin.distribution}"
             for name, plugin in self.inventory.items()
-            if plugin.registers or name in self.manager.disabled_features
+            if self.manager.has_plugin(name)
         }
         claims = Claims(self.manager, titles)
         for name in sorted(titles, key=lambda name: name not in self.manager.built_ins):
@@ -315,7 +347,7 @@ def _own_distributions() -> dict[tuple[str, str], str]:
     """
     return {
         (point.name, point.module): name
-        for name in (CORE, *(package.replace("_", "-") for package in PACKAGES - {PROJECT}))
+        for name in (CORE, *(package.replace("_", "-") for package in PACKAGES - BUNDLED - {PROJECT}))
         for distribution in distributions(name=name)
         for point in distribution.entry_points.select(group=PROJECT)
     }

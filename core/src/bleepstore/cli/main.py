@@ -14,6 +14,7 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
@@ -25,6 +26,8 @@ from bleepstore.optional.parts import PARTS
 from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, print_result, printable
 
 if TYPE_CHECKING:
+    from importlib_metadata import EntryPoint
+
     from bleepstore.plugin import CommandSpec
 
 
@@ -253,12 +256,17 @@ def _parser_with(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> P
 
 def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
     """The commands, from as few plugins as ``given`` needs. Of two with the same name, the first counts."""
+    from bleepstore.app.discovery import installed_plugins, is_feature, permanent_commands
     from bleepstore.cli.plugin import plugin
 
-    replacing = _replacing_commands(given)
+    installed = cache(installed_plugins)  # the search reads a file of each distribution
+    replacing = _replacing_commands(given, installed)
     specs = [*replacing, *plugin.bleepstore_commands()]
     if not _has_command(specs, given):
-        specs += _feature_commands()
+        for point in sorted(installed(), key=is_feature):
+            specs += permanent_commands(point)
+            if _has_command(specs, given):
+                break
     if not _has_command(specs, given):
         from bleepstore.cli.options import discover_plugins
 
@@ -299,24 +307,16 @@ def _has_command(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> b
     return any(one.name == action for one in (*spec.actions, *(one for one in specs if one.parent == name)))
 
 
-def _feature_commands() -> Sequence[CommandSpec]:
-    """They do not depend on the configuration, because they can be meant for another server."""
-    from bleepstore.app.discovery import installed_plugins, is_feature, load_feature
-
-    features = [load_feature(point) for point in installed_plugins() if is_feature(point)]
-    return [spec for feature in features if feature for spec in feature.commands]
-
-
-def _replacing_commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
+def _replacing_commands(
+    given: Sequence[str] | None, installed: Callable[[], Sequence[EntryPoint]]
+) -> Sequence[CommandSpec]:
     """The commands and actions of earlier plugins that replace built-in ones, if ``given`` could mean one."""
     from bleepstore.app.built_in_names import action_kind, added_in, is_built_in
     from bleepstore.plugin import OLDEST_API_VERSION, CommandSpec
 
     if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
         return ()
-    from bleepstore.app.discovery import installed_plugins
-
-    if all(is_built_in(point.module) for point in installed_plugins()):
+    if all(is_built_in(point.module) for point in installed()):
         return ()
     from bleepstore.app.hook_results import contributions
     from bleepstore.app.plugin_manager import Replacement

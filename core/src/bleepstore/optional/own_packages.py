@@ -1,7 +1,10 @@
 """Distinguishes the code of BleepStore from that of third parties."""
 
+BUNDLED = frozenset({"bleepstore_admin", "bleepstore_iam", "bleepstore_testing", "bleepstore_upkeep"})
+"""The packages of the plugins that the distribution of the core ships."""
 PACKAGES = frozenset(
     {"bleepstore"}
+    | BUNDLED
     | {f"bleepstore_{name}" for name in ("console", "metadata_raft", "minio_compat", "select")}
     | {"bleepstore_features", "bleepstore_transfer"}
     | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "files", "gcp", "local")}

@@ -1,0 +1,1 @@
+"""The admin calls, the trace, metrics and alerts, with their commands."""

@@ -1,0 +1,1 @@
+"""The APIs of IAM and STS, and the command ``user``."""

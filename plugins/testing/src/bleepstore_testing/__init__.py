@@ -1,0 +1,1 @@
+"""The test server, its fixtures, the conformance kits and the plugin templates."""

@@ -1,0 +1,1 @@
+"""The scrub, rescans and the commands for encryption keys."""
