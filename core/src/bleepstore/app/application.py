@@ -47,6 +47,7 @@ from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
+from bleepstore.config.built_in_engine import is_trial
 from bleepstore.config.data_directory import check_system, placed
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
 from bleepstore.http.identifiers import random_digits
@@ -84,7 +85,6 @@ from bleepstore.s3.cors_headers import allows_origin
 from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.files.trial_mark import is_trial
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed
 from bleepstore.upkeep.event_delivery import NewSinks, delivery

@@ -28,7 +28,7 @@ from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT, CommandSpec, hookimpl
 from bleepstore.terminal import CommandFailed
 
-CORE, FEATURES = "bleepstore-core", parts.FEATURES_PACKAGE
+CORE, FEATURES = parts.CORE_PACKAGE, parts.FEATURES_PACKAGE
 OF_THE_CORE = (CORE, FEATURES, "bleepstore-transfer")
 """These distributions were one in release 0.4. Their plugins come first, and ``bleepstore-core:NAME`` means
 any of them."""
@@ -348,8 +348,7 @@ def _own_distributions() -> dict[tuple[str, str], str]:
     return {
         (point.name, point.module): name
         for name in (CORE, *(package.replace("_", "-") for package in PACKAGES - BUNDLED - {PROJECT}))
-        for distribution in distributions(name=name)
-        for point in distribution.entry_points.select(group=PROJECT)
+        for point in parts.plugins_of(name)
     }
 
 

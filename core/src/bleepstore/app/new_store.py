@@ -17,6 +17,7 @@ from typing import Any
 
 from bleepstore.admin.readiness import FolderAdvice
 from bleepstore.auth.users.key_file import INSIDE, KeyFile
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.config.data_directory import (
     FILES,
     VARIABLES,
@@ -85,9 +86,7 @@ class NewStore:
         one. So its database stays, unless the backend has refused this id.
         """
         if self._database is not None and (self._objects is not None or isinstance(error, StoreMismatch)):
-            from bleepstore.sqlite.unused_store import discard_new_store
-
-            discard_new_store(self._database, self._objects, settings)
+            built_in_engine().discard_new_store(self._database, self._objects, settings)
 
 
 def with_recorded_exclusions(settings: Settings, database: Path | None, *, serves: bool) -> Settings:

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from bleepstore.exchange import Services
+from bleepstore.metadata._store_layout import IS_TRIAL, check_own_objects
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.optional.parts import PARTS
 from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.files.trial_mark import IS_TRIAL, check_own_objects
 from bleepstore.storage import StorageBackend
 from bleepstore.storage.native import NativeBackend
 from bleepstore.storage.watched import WatchedBackend

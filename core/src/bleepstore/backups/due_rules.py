@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.metadata import BucketRecord, MetadataEngine
 from bleepstore.metadata.lifecycle_rules import Due, next_midnight
 from bleepstore.monitoring.clock_guard import DOCUMENT, MAX_DAYS, ClockRecord
 from bleepstore.settings import LifecycleSettings
-from bleepstore.sqlite.feature_reads.newest_write import newest_write
-from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.snapshot import SnapshotEngine
 from bleepstore.upkeep.stored_rules import DOCUMENTS, aged_versions, stored_rules, uploads
 
 SHOWN = 20
@@ -36,18 +33,16 @@ async def due_rules(database: Path, settings: LifecycleSettings) -> Sequence[str
 
     The counts include locked versions, which are kept.
     """
-    metadata, counts = SnapshotEngine(database, "", is_checked=True), Counter[tuple[str, str, str]]()
+    counts = Counter[tuple[str, str, str]]()
     try:
-        await metadata.attach()
-        for bucket in (await metadata.all_buckets(after="", limit=_ALL)).entries:
-            if isinstance(bucket, BucketRecord) and not DOCUMENTS.isdisjoint(bucket.documents):
-                async for due in _due_actions(metadata, bucket, settings.day):
-                    counts[bucket.name, due.rule.id, due.action] += 1
-        is_paused = bool(counts) and has_clock_jumped(metadata.database)
+        async with built_in_engine().open_read_only(database) as (metadata, whole_database):
+            for bucket in (await metadata.all_buckets(after="", limit=_ALL)).entries:
+                if isinstance(bucket, BucketRecord) and not DOCUMENTS.isdisjoint(bucket.documents):
+                    async for due in _due_actions(metadata, bucket, settings.day):
+                        counts[bucket.name, due.rule.id, due.action] += 1
+            is_paused = bool(counts) and has_clock_jumped(whole_database)
     except Exception as error:  # a damaged rule or key must not prevent a restore
         return (f"The lifecycle rules could not be checked: {error}", ADVICE)
-    finally:
-        await metadata.stop()
     if not counts:
         return ()
     rules = [f"  {name}, rule {rule}: {action} {count:,}" for (name, rule, action), count in counts.items()]
@@ -61,12 +56,13 @@ async def due_rules(database: Path, settings: LifecycleSettings) -> Sequence[str
 
 def has_clock_jumped(database: Path) -> bool:
     """Whether a server with this database would pause expiry now. Raises sqlite3.Error."""
-    now, record = time.time_ns() // 1_000_000, None
-    with contextlib.closing(connect(database, read_only=True)) as connection:
-        if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone():
-            row = connection.execute("SELECT body FROM iam WHERE name = ?", (DOCUMENT,)).fetchone()
-            record = None if row is None else ClockRecord.read(row[0])
-        return (record or ClockRecord(newest_write(connection, now) or now)).pauses(now)
+    engine = built_in_engine()
+    now = time.time_ns() // 1_000_000
+    body = engine.iam_document(database, DOCUMENT)
+    record = None if body is None else ClockRecord.read(body)
+    if record is None:
+        record = ClockRecord(engine.newest_write(database, now) or now)
+    return record.pauses(now)
 
 
 async def _due_actions(metadata: MetadataEngine, bucket: BucketRecord, day: int) -> AsyncIterator[Due]:

@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.exchange import Services
 from bleepstore.metadata import Holder
 from bleepstore.problems import Problem, Problems
-from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS
 from bleepstore.upkeep.damaged_objects import KIND, blob_of, record_holders
 from bleepstore.upkeep.scrub_report import describe_holder
 
 __all__ = ["RecordedDamage", "describe_holder", "record_damaged_blobs"]
-
-_OTHER_PARTS = """
-    SELECT DISTINCT blob FROM segments
-    WHERE list IN (SELECT list FROM segments WHERE blob IN (SELECT value FROM json_each(?)))"""
 
 
 async def record_damaged_blobs(
@@ -49,7 +44,7 @@ class RecordedDamage(NamedTuple):
         problems = services.problems.recorded(KIND)
         blobs = {*filter(None, map(blob_of, problems))}
         if blobs:
-            blobs.update(name for (name,) in await Scan(database).rows(_OTHER_PARTS, (json.dumps([*blobs]),)))
+            blobs.update(await built_in_engine().other_parts(database, blobs))
         return cls(services, problems, blobs)
 
     @property

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from bleepstore.auth.users.key_file import INSIDE, KeyFile
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.config.data_directory import CONFIGURED_FILES, VARIABLES, configured_files
 from bleepstore.settings import Settings
-from bleepstore.sqlite.stored_keys import source_keys
 
 KEY_FILE = "auth.key_file"
 KEY_FILE_INSIDE = INSIDE
@@ -29,7 +29,7 @@ def needed_files(
     files = configured_files(settings, configuration)
     with contextlib.suppress(OSError, ValueError, TypeError):
         files.update(json.loads((directory / CONFIGURED_FILES).read_bytes()))
-    if source_keys(database):
+    if built_in_engine().source_keys(database):
         files.setdefault(KEY_FILE, str(KeyFile(None, directory).path))
     else:
         files.pop(KEY_FILE, None)  # it is created with the first user
@@ -38,7 +38,7 @@ def needed_files(
 
 def has_keys_of_users(key_file: Path, database: Path) -> bool:
     """Whether a file has all keys that the users of a database need. Raises sqlite3.Error. Since API 2.6."""
-    return source_keys(database) <= KeyFile(key_file).names()
+    return built_in_engine().source_keys(database) <= KeyFile(key_file).names()
 
 
 def files_to_save(files: Mapping[str, str]) -> Iterator[str]:
@@ -54,7 +54,7 @@ def files_to_bring_back(
     """The lines that ``restore`` prints for the new store in ``directory``. Raises sqlite3.Error."""
     lines = {name: _line(name, path) for name, path in files.items()}
     key_file = KeyFile(settings.auth.key_file, directory)
-    if not source_keys(database) <= key_file.names():
+    if not built_in_engine().source_keys(database) <= key_file.names():
         saved = files.get(KEY_FILE, "the key file of the old server")
         places = [key_file.path]
         if Path(saved).name == INSIDE and settings.auth.key_file is None:  # a container has no other place

@@ -28,6 +28,7 @@ from bleepstore.cli.options import (
     local_endpoint,
 )
 from bleepstore.cli.start_checks import check_configuration
+from bleepstore.config.built_in_engine import built_in_engine, is_trial
 from bleepstore.config.data_directory import (
     FILES,
     check_not_shared,
@@ -46,7 +47,6 @@ from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import BindFailed, PortRefused, bind_with_retries
 from bleepstore.settings import Settings
-from bleepstore.sqlite.files.trial_mark import is_trial
 from bleepstore.terminal import CommandFailed, format_duration, print_result
 
 if TYPE_CHECKING:
@@ -161,9 +161,7 @@ def _run(launcher: Launcher, loaded: Configuration, plugins: Plugins) -> int:
         error.args = (completed(str(error), settings),)
         # A worker that is refused cannot remove the store while another worker has it open.
         if new_database is not None and (objects := local_objects(settings)) is not None:
-            from bleepstore.sqlite.unused_store import discard_new_store
-
-            discard_new_store(new_database, objects, settings)
+            built_in_engine().discard_new_store(new_database, objects, settings)
         raise
 
 

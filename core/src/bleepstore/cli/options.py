@@ -225,7 +225,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
 
 def check_trial(settings: Settings) -> None:
     """Raises ConfigError. Some commands write into the folder of the objects before they open the store."""
-    from bleepstore.sqlite.files.trial_mark import check_own_objects, trial_file
+    from bleepstore.metadata._store_layout import check_own_objects, trial_file
 
     if (database := database_path(settings)) is not None and os.path.lexists(trial_file(database)):
         check_own_objects(database, local_objects(settings))
@@ -284,8 +284,8 @@ def _other_endpoint(settings: Settings) -> str:
     """The address of the store's server, if the configured one could be that of another server."""
     from bleepstore.config.run_file import server_at
     from bleepstore.config.server_address import read_address
+    from bleepstore.metadata._store_layout import trial_file
     from bleepstore.sqlite.directory_locks import has_writer
-    from bleepstore.sqlite.files.trial_mark import trial_file
 
     if (database := database_path(settings)) is None:
         return ""

@@ -12,13 +12,13 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.config.built_in_engine import is_trial
 from bleepstore.config.data_directory import FILES
 from bleepstore.config.loader import FILES as DEFAULT_FILES
 from bleepstore.config.served_folder import ServedFolder, configured_folder, path_below, serve_command
 from bleepstore.config.server_files import ServerFile, code_files, further_files, is_importable, named_files
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.files.trial_mark import is_trial
 
 MOUNTS = Path("/proc/self/mountinfo")
 MAX_STEPS = 100

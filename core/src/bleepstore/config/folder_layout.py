@@ -11,10 +11,10 @@ import itertools
 import os
 import re
 import shlex
-import sqlite3
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.config.data_directory import DATABASE, FILES, OBJECTS
 from bleepstore.config.exposed_files import check_places, names_to_exclude
 from bleepstore.config.minio_volumes import first_bytes
@@ -27,11 +27,11 @@ from bleepstore.config.served_folder import (
     serve_command,
 )
 from bleepstore.config.setting_values import COMMAND_LINE
+from bleepstore.metadata import MetadataFailed
+from bleepstore.metadata._store_layout import configured_buckets
 from bleepstore.monitoring.printed_commands import PrintedCommands
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.unused_store import configured_buckets
 from bleepstore.terminal import printable
 
 AS_BUCKET = f"storage.{FILES}.as_bucket"
@@ -111,11 +111,8 @@ def _buckets(database: Path) -> list[str]:
     if not os.path.lexists(database):
         return []
     try:
-        with contextlib.closing(connect(database, read_only=True)) as connection:
-            if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'buckets'").fetchone() is None:
-                return []
-            return [name for (name,) in connection.execute("SELECT name FROM buckets LIMIT 2")]
-    except sqlite3.Error as error:
+        return built_in_engine().bucket_names(database, limit=2)
+    except MetadataFailed as error:
         if recorded_folder(database.parent) is None:
             return []  # a first start has crashed, and the engine reports any other cause
         raise ConfigError(f"{database}: {error}: start the store in its earlier layout") from error

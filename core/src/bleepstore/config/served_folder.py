@@ -15,11 +15,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.config.data_directory import DATABASE, FILES, FOLDER_RECORD, OBJECTS, STORE_ID
 from bleepstore.config.minio_volumes import first_bytes, has_plain_files, how_to_import, is_volume
 from bleepstore.config.server_address import NOTE
+from bleepstore.metadata._store_layout import MAX_SMALL_FILE, lock_path
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
 from bleepstore.sqlite.files.folder_kinds import is_backup
 
 SQLITE = b"SQLite format 3\0"
@@ -157,13 +158,12 @@ def _check_is_new(database: Path) -> None:
 
 def _is_new(database: Path) -> bool:
     from bleepstore.sqlite.directory_locks import has_inherited_token
-    from bleepstore.sqlite.unused_store import is_unused, lock_path
 
     if os.path.lexists(database.parent / NOTE):
         return False  # a server has run here
     if has_inherited_token(lock_path(database)):
         return True  # another worker has passed this check, and may be writing the database now
-    return _is_half_created(database) or is_unused(database, None, ())
+    return _is_half_created(database) or built_in_engine().is_unused(database)
 
 
 def _is_half_created(database: Path) -> bool:

@@ -111,9 +111,10 @@ def read_url(
 
 def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes: bool) -> StorageBackend:
     """A backend that is not started, with the further settings of ``SECTION.BACKEND``. Raises ConfigError."""
+    from bleepstore.config.built_in_engine import is_trial
     from bleepstore.config.data_directory import database_path
+    from bleepstore.metadata._store_layout import IS_TRIAL
     from bleepstore.plugin import Context
-    from bleepstore.sqlite.files.trial_mark import IS_TRIAL, is_trial
 
     if writes and (database := database_path(settings)) is not None and is_trial(database):
         raise ConfigError(f"{database.parent}: {IS_TRIAL}, which changes no backups")

@@ -7,10 +7,15 @@ compares the table with the plugins.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from functools import cache
+from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.interprocess import system
 
+if TYPE_CHECKING:
+    from importlib_metadata import EntryPoint
+
+CORE_PACKAGE = "bleepstore-core"
 FEATURES_PACKAGE = "bleepstore-features"
 
 
@@ -196,3 +201,15 @@ PARTS = {
 def part_with(kind: str, name: str) -> Part | None:
     """The part that has a name in the field ``kind``: ``part_with("commands", "undo")``."""
     return next((part for part in PARTS.values() if name in getattr(part, kind)), None)
+
+
+@cache
+def plugins_of(package: str) -> tuple[EntryPoint, ...]:
+    """The plugins of one of our packages, enabled or not. A process reads them only once."""
+    from importlib_metadata import distributions  # some commands load no plugins
+
+    return tuple(
+        point
+        for distribution in distributions(name=package)
+        for point in distribution.entry_points.select(group="bleepstore")
+    )

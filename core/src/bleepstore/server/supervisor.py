@@ -31,6 +31,7 @@ from typing import NoReturn
 
 from bleepstore.app.discovery import Plugins
 from bleepstore.backoff import Backoff
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.server.rebalancer import Rebalancer
 from bleepstore.server.sighup import HangUp
 from bleepstore.server.worker import READY, Process, code_digest, drain_worker, send_report, start_worker
@@ -107,8 +108,9 @@ class Supervisor:
         Raises CommandFailed if the server could not start.
         """
         # Import these before the fork, so that the workers share their memory.
-        for name in ("server.http_server", "s3.table", "sqlite.engine"):
+        for name in ("server.http_server", "s3.table"):
             importlib.import_module(f"bleepstore.{name}")
+        built_in_engine().preload()
         gc.freeze()  # a collection in a worker would write to the 10 MB of shared pages
 
         for descriptor in (self._wakeup_read, self._wakeup_write):

@@ -13,6 +13,8 @@ Begin with ``engine``. Its ``writer`` applies commands, and ``reads`` answers qu
     maintenance/    metrics, and the work that completes or mends rows
     salvaging/      builds a new database from a damaged one
 
+The rest of the core does not import the engine. It gets ``_kernel_answers`` through the entry point.
+
 Apart from S3's CopyObject, "copy" has three meanings:
 
 - A copy of a *bucket* is a snapshot or a fork: ``apply/copied_rows`` and each ``copy_*`` in this package.

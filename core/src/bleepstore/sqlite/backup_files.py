@@ -16,10 +16,9 @@ from pathlib import Path
 
 from bleepstore.interprocess import system
 from bleepstore.metadata import MetadataFailed
+from bleepstore.metadata._store_layout import MAX_SMALL_FILE as MAX_SMALL_FILE
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 
-MAX_SMALL_FILE = 8 * 1024 * 1024
-"""Maximum size of each file that is read into memory, such as ``notes.json``."""
 MAX_UNUSED = 64 * 1024 * 1024
 """Maximum size of a sparse end of the database that its header does not count."""
 

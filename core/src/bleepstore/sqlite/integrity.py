@@ -11,40 +11,21 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bleepstore.metadata import MetadataDamaged, MetadataUnavailable
+from bleepstore.metadata._damage_report import DAMAGED_METADATA as DAMAGED_METADATA
+from bleepstore.metadata._damage_report import DamagedInline as DamagedInline
+from bleepstore.metadata._damage_report import damaged_metadata as damaged_metadata
 from bleepstore.problems import Problem, Problems
 from bleepstore.sqlite.checksums.damaged_values import MAX_FINDINGS, MISMATCH, any_text
-from bleepstore.storage import Damaged
 
-DAMAGED_METADATA = "damaged-metadata"
-"""The kind of the problem."""
 HIDDEN_DAMAGE = "hidden-damage"
 """The kind of the problem after damaged rows may have got new checksums."""
 SALVAGE = "`bleepstore salvage DIR NEW` builds a new store from the rows that can be read"
-
-
-class DamagedInline(Damaged):
-    """The checksum of an object that is stored in the database differs."""
 
 
 def record_damage(database: Path, error: BaseException) -> None:
     """Record the problem if an error of SQLite means that the database is damaged."""
     if is_damage(error) and not (problems := Problems(database.parent)).recorded(DAMAGED_METADATA):
         problems.record(damaged_metadata(str(error)))
-
-
-def damaged_metadata(finding: str) -> Problem:
-    """The problem to record. A complete scrub that finds no damage resolves it."""
-    return Problem(
-        kind=DAMAGED_METADATA,
-        severity="critical",
-        text=f"The metadata database is damaged, so objects may be hidden or unreadable: {finding[:300]}",
-        remedy=(
-            "Stop the server, run `bleepstore salvage DIR NEW --backup BACKUP`, and serve NEW. A node of a "
-            "cluster copies the database from the other nodes automatically. For a gateway or a served "
-            "folder, restore a backup of the metadata instead."
-        ),
-        fails_requests=True,
-    )
 
 
 def record_hidden_damage(database: Path) -> None:

@@ -11,6 +11,7 @@ import os
 from pathlib import Path
 
 from bleepstore.metadata import MetadataBusy
+from bleepstore.metadata._store_layout import BACKUP_MARKER as BACKUP_MARKER
 
 MOVED = (
     "%s is not the database that was opened: it was moved or deleted, or another file system is mounted "
@@ -18,8 +19,6 @@ MOVED = (
     "create a new, empty store"
 )
 
-BACKUP_MARKER = "bleepstore-backup"
-"""Name of a file that marks a folder as a backup: only the next backup writes there."""
 
 log = logging.getLogger("bleepstore.sqlite")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from bleepstore._values import HashableValue
 from bleepstore.exchange import Services
@@ -12,6 +13,9 @@ from bleepstore.metadata import MetadataEngine
 from bleepstore.plugin import API_VERSION, CommandSpec, Context, MetadataSpec, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.settings import setting
+
+if TYPE_CHECKING:
+    from bleepstore.metadata._built_in_contract import BuiltInEngine
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -91,6 +95,12 @@ class SqlitePlugin:
 
     name = "sqlite"
     requires_api = API_VERSION
+
+    def _built_in_engine(self) -> BuiltInEngine:
+        """The kernel calls this even if the plugin is disabled, so it is not a hook."""
+        from bleepstore.sqlite import _kernel_answers
+
+        return _kernel_answers
 
     @hookimpl
     def bleepstore_metadata_engines(self) -> Iterable[MetadataSpec]:

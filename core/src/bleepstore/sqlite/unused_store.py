@@ -12,6 +12,8 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
+from bleepstore.metadata._store_layout import configured_buckets as configured_buckets
+from bleepstore.metadata._store_layout import lock_path as lock_path
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.integrity import find_damage
@@ -25,16 +27,6 @@ _CONTENTS = ("current", "history", "uploads", "inline", "iam", "jobs")
 _LOGS = ("wal", "journal")
 _WITHOUT_DATA = ("shm", "folded", "reserve", "socket", "port", "readers", "writer")
 """Endings of the files next to a database that each start creates again."""
-
-
-def configured_buckets(settings: Settings) -> Collection[str]:
-    """The names of the buckets that each start creates."""
-    names = (bucket if isinstance(bucket, str) else bucket.name for bucket in settings.buckets)
-    return {name.rpartition("/")[2].partition(":")[0] for name in names}
-
-
-def lock_path(database: Path) -> Path:
-    return _next_to(database, "server")
 
 
 def files_with_data(database: Path) -> Sequence[Path]:

@@ -14,10 +14,10 @@ from typing import Literal, NamedTuple
 
 from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import Holder, ObjectRecord
+from bleepstore.metadata._damage_report import DamagedInline, damaged_metadata
 from bleepstore.metadata.bucket_copies import HIDDEN, stored_name
 from bleepstore.monitoring.client_text import quoted
 from bleepstore.problems import MAX_RECORDS, MORE, Problem
-from bleepstore.sqlite.integrity import DamagedInline, damaged_metadata
 from bleepstore.storage import Damaged, StorageFault
 
 KIND = "damaged-object"

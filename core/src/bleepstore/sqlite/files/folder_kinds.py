@@ -6,8 +6,8 @@ import os
 import re
 from pathlib import Path
 
+from bleepstore.metadata._store_layout import BACKUP_MARKER
 from bleepstore.sqlite.file_uri import file_uri
-from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.terminal import CommandFailed
 
 

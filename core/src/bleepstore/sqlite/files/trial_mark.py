@@ -11,7 +11,9 @@ import os
 import sqlite3
 from pathlib import Path
 
-from bleepstore.settings import ConfigError
+from bleepstore.metadata._store_layout import IS_TRIAL as IS_TRIAL
+from bleepstore.metadata._store_layout import check_own_objects as check_own_objects
+from bleepstore.metadata._store_layout import trial_file as trial_file
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
@@ -19,12 +21,6 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 TRIAL_LEVEL = 21
 """Feature level of a trial. Earlier releases would run it like its original."""
 TRIAL_QUERY = "SELECT 1 FROM notes WHERE name = 'trial'"
-IS_TRIAL = "this store is a trial (restore --trial)"
-"""The beginning of each refusal."""
-
-
-def trial_file(database: Path) -> Path:
-    return database.with_name(f"{database.name}.trial")
 
 
 def is_trial(database: Path) -> bool:
@@ -43,19 +39,6 @@ def is_trial(database: Path) -> bool:
         has_level = connection.execute("SELECT 1 FROM state WHERE feature_level >= ?", (TRIAL_LEVEL,))
         return bool(has_level.fetchall() and connection.execute(TRIAL_QUERY).fetchall())
     return False
-
-
-def check_own_objects(database: Path, objects: Path | None) -> None:
-    """Raise ConfigError unless the objects of a trial are in its data directory, or it has none.
-
-    A trial has the id of its original, so the local backend would accept the original's folder.
-    """
-    own = database.parent / "objects"
-    if objects is not None and os.path.realpath(objects) != os.path.realpath(own):
-        raise ConfigError(
-            f"storage.local.root_dir: a trial keeps its objects in {own}, and must not use {objects}: "
-            "name its data directory on the command line, or remove this setting"
-        )
 
 
 def mark_as_trial(database: sqlite3.Connection, now: int) -> None:
