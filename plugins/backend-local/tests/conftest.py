@@ -9,7 +9,7 @@ import pytest
 from bleepstore.storage import Blob
 from bleepstore_backend_local import backend
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.disks.commands import adding
+from bleepstore_backend_local.disk_commands import adding
 from bleepstore_backend_local.disks.moving import disk_content, drain
 
 pytest.register_assert_rewrite("bleepstore.testing.storage", "bleepstore.testing.plugin_hygiene")

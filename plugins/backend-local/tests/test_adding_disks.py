@@ -12,9 +12,9 @@ import pytest
 from bleepstore.sqlite import mount_points
 from bleepstore.storage import BackendFailed
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.disks.commands import adding, addition
-from bleepstore_backend_local.disks.commands.adding import add_disk, carry_out_addition
-from bleepstore_backend_local.disks.commands.forgetting import forget_if_empty, forget_missing
+from bleepstore_backend_local.disk_commands import adding, addition
+from bleepstore_backend_local.disk_commands.adding import add_disk, carry_out_addition
+from bleepstore_backend_local.disk_commands.forgetting import forget_if_empty, forget_missing
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.disk_mark import read_mark
 from bleepstore_backend_local.disks.list_changes import identity

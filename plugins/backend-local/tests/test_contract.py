@@ -9,7 +9,7 @@ from bleepstore.testing.plugin_hygiene import PluginHygiene
 from bleepstore.testing.scrubbed_storage import ScrubbedStorageKit
 from bleepstore.testing.storage import STORE, StorageFactory, damage_file
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, write_list
 
 

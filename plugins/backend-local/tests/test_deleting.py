@@ -3,7 +3,7 @@
 import pytest
 from bleepstore.storage import Unavailable
 from bleepstore_backend_local.blobs.journal import Journal
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from .conftest import new_name
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 from bleepstore.storage import DiskStatus
+from bleepstore_backend_local.disk_commands import list_command
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks import free_space
-from bleepstore_backend_local.disks.commands import list_command
-from bleepstore_backend_local.disks.commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_checks import disk_problems
 from bleepstore_backend_local.disks.disk_mark import COPY
 

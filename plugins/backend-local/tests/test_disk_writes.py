@@ -16,9 +16,9 @@ from time import monotonic
 import pytest
 from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
 from bleepstore_backend_local.blobs import direct_writes, mount_table, staging
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks import disk_file, free_space
 from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
-from bleepstore_backend_local.disks.commands.adding import add_disk
 from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.free_space import Usage

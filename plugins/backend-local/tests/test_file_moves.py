@@ -13,7 +13,7 @@ import pytest
 from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, Damaged, Target
 from bleepstore_backend_local.blobs.file_removal import FileRemover
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.moving import drain, open_files

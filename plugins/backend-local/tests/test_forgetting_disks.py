@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.storage import BackendFailed
-from bleepstore_backend_local.disks.commands import forgetting
-from bleepstore_backend_local.disks.commands.adding import add_disk
-from bleepstore_backend_local.disks.commands.forgetting import forget_if_empty, forget_missing
+from bleepstore_backend_local.disk_commands import forgetting
+from bleepstore_backend_local.disk_commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.forgetting import forget_if_empty, forget_missing
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 
 pytestmark = [pytest.mark.anyio, pytest.mark.usefixtures("few_folders", "storage")]

@@ -19,8 +19,8 @@ from bleepstore_backend_local.blobs import staging
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.reading import PIECE, LocalReader
 from bleepstore_backend_local.blobs.staging import LocalStaged
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks import disk_probe, disk_set, file_search, further_disk, read_batches
-from bleepstore_backend_local.disks.commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.watched_threads import WatchedThreads
 

@@ -8,8 +8,8 @@ import pytest
 from bleepstore.plugin import Context
 from bleepstore.settings import Settings
 from bleepstore.storage import Aside
-from bleepstore_backend_local.disks.commands.adding import add_disk
-from bleepstore_backend_local.disks.commands.forgetting import forget_if_empty
+from bleepstore_backend_local.disk_commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.forgetting import forget_if_empty
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.plugin import LocalSettings, build
 

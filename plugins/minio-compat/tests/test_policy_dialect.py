@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from bleepstore.auth.policies.user_policy import check_user_policy
 from bleepstore.errors import S3Error
-from bleepstore_minio_compat.admin.policies.dialect import to_iam, to_minio
+from bleepstore_minio_compat.dialect.translation import to_iam, to_minio
 
 S3 = "arn:aws:s3:::"
 READ = {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": [f"{S3}lake/*"]}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.problems import Problems
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import content, files_on, root_of
 from tests.support.commands import run_command

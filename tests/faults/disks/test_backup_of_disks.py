@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from bleepstore_backend_local.blobs.label_attribute import read_label
 from bleepstore_backend_local.blobs.root_files import LOCK, STAMP
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import content, files_on, root_of
 from tests.faults.disks.stored_disks import DiskStore, assert_serves, damage, run, store_fixture, unmounted  # noqa: F401
@@ -38,7 +38,7 @@ gathering._read_piece = read_and_move
 ADD_DURING_BACKUP = """
 from pathlib import Path
 from bleepstore_backend_local.backup.blobs import BlobCopy
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 bring = BlobCopy._bring
 def add_and_bring(self, blob):
     add_disk(Path({root!r}), Path({disk!r}))

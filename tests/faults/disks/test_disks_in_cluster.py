@@ -9,7 +9,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from botocore.exceptions import BotoCoreError, ClientError
 
 from tests.faults.disks.disk_server import content, files_on, move_file, root_of

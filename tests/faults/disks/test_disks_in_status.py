@@ -12,7 +12,7 @@ import pytest
 import yaml
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import locked_list, write_list
 from bleepstore_backend_local.disks.drain_progress import DrainProgress, write_progress
 from bleepstore_backend_local.disks.list_changes import identity

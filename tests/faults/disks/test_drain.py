@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 import pytest
 from bleepstore_backend_local.blobs.journal import Journal
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list
 
 from tests.faults.disks.disk_server import content, files_on, lose, move_file, root_of
@@ -178,7 +178,7 @@ def test_drain_with_server_that_moves_nothing_says_so(server, disk):
         "from bleepstore_backend_local.disks.moving.mover import Mover; Mover.has_work = lambda _: False"
     )
     server.start()
-    prelude = "import bleepstore_backend_local.disks.commands.drain_waiting as w; w.PATIENCE = 0.2\n"
+    prelude = "import bleepstore_backend_local.disk_commands.drain_waiting as w; w.PATIENCE = 0.2\n"
     assert "the running server moves no files" in disks(server, "drain", disk, prelude=prelude).stderr
     assert len(files_on(disk)) == len(KEYS)
 

@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import pytest
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import content, files_on, root_of
 from tests.faults.disks.loop_disk import MB

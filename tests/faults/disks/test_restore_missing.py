@@ -7,7 +7,7 @@ import shutil
 import pytest
 from bleepstore.problems import MAX_RECORDS, MORE
 from bleepstore_backend_local.blobs.label_attribute import read_label
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import content, files_on, lose, move_file
 from tests.faults.disks.stored_disks import DiskStore, damage, run, store_fixture, unmounted  # noqa: F401

@@ -8,7 +8,7 @@ import pytest
 from bleepstore.app import create_app
 from bleepstore.settings import Settings
 from bleepstore.upkeep import background_scrub
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock
 
 from tests.faults.disks.disk_server import content

@@ -1,7 +1,7 @@
 """A running server uses a disk as soon as it is added."""
 
 import pytest
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import content, files_on, move_file, root_of
 from tests.support.server import ServerProcess

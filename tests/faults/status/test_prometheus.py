@@ -14,7 +14,7 @@ import boto3
 import httpx
 import pytest
 from bleepstore.problems import Problem, Problems
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.disks.disk_server import root_of
 from tests.support.accounts import FIRST

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from bleepstore_backend_local.backup.target.schedule.task import BackupTask
     from bleepstore_backend_local.disks.disk_set import DiskSet
-    from bleepstore_backend_local.disks.disk_watch import DiskWatch
+    from bleepstore_backend_local.rollbacks.disk_watch import DiskWatch
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,7 +137,7 @@ def _disk_watch(services: Services) -> DiskWatch | None:
         services.shared[_WatchHolder] = _WatchHolder()
     holder = services.shared[_WatchHolder]
     if holder.watch is None and (backend.disk_set() or not _is_on_disk_of(directory, Path(backend.root))):
-        from bleepstore_backend_local.disks import disk_watch
+        from bleepstore_backend_local.rollbacks import disk_watch
 
         holder.watch = disk_watch.DiskWatch(services, backend, directory)
     return holder.watch
@@ -218,28 +218,28 @@ DISKS = CommandSpec(
         CommandSpec(
             name="list",
             help="show size, use and state of each disk (the default)",
-            module="bleepstore_backend_local.disks.commands.list_command",
+            module="bleepstore_backend_local.disk_commands.list_command",
             store=True,
             examples=("bleepstore disks list ./data  # the same as: bleepstore disks ./data",),
         ),
         CommandSpec(
             name="add",
             help="use a further disk for new files",
-            module="bleepstore_backend_local.disks.commands.add_command",
+            module="bleepstore_backend_local.disk_commands.add_command",
             store=True,
             examples=("bleepstore disks add ./data /mnt/disk2",),
         ),
         CommandSpec(
             name="drain",
             help="move the files of a disk to the other disks",
-            module="bleepstore_backend_local.disks.commands.drain_command",
+            module="bleepstore_backend_local.disk_commands.drain_command",
             store=True,
             examples=("bleepstore disks drain ./data /mnt/disk2",),
         ),
         CommandSpec(
             name="forget",
             help="remove a drained disk, or give up a dead one and list the lost objects",
-            module="bleepstore_backend_local.disks.commands.forget_command",
+            module="bleepstore_backend_local.disk_commands.forget_command",
             store=True,
             examples=("bleepstore disks forget ./data /mnt/disk2",),
         ),

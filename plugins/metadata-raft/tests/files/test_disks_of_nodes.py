@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.storage import DiskStatus
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.moving.mover import Mover, unpaced
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from bleepstore.auth.policies.user_policy import check_user_policy
-from bleepstore_minio_compat.admin.policies.dialect import read_policy, to_iam, to_minio
 from bleepstore_minio_compat.admin.policies.key_policies import shown_policy, stored_policy
+from bleepstore_minio_compat.dialect.translation import read_policy, to_iam, to_minio
 
 from tests.protocol.hostile.harness import answered
 from tests.protocol.hostile.targets import bucket_policy

@@ -26,10 +26,10 @@ from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.format import trailer_size
 from bleepstore_backend_local.blobs.label_attribute import read_label, write_label
 from bleepstore_backend_local.blobs.root_files import DISK_LIST
-from bleepstore_backend_local.disks.absent_files import absent_files, files_on
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.file_copies import fault_of_copy, find_copies
 from bleepstore_backend_local.disks.further_disk import DiskMissing
+from bleepstore_backend_local.rollbacks.absent_files import absent_files, files_on
 
 PIECE = 2 * 1024 * 1024
 

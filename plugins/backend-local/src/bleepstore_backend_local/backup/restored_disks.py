@@ -11,7 +11,7 @@ from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.folder import id_of_objects
 from bleepstore_backend_local.blobs.root_files import SEVERAL_DISKS, STORE_ID, id_line
-from bleepstore_backend_local.disks.commands.adding import add_disk
+from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import ListedDisk, read_list
 from bleepstore_backend_local.disks.disk_mark import Mark, has_other_owner, read_mark, write_mark
 from bleepstore_backend_local.disks.folder_checks import check_usable

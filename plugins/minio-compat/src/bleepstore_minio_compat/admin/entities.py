@@ -13,7 +13,7 @@ from bleepstore.signed_apis import Iam
 
 from bleepstore_minio_compat.admin.admin_call import Request
 from bleepstore_minio_compat.admin.minio_errors import MinioError, ignored
-from bleepstore_minio_compat.admin.root_holder import ROOT_HOLDER as ROOT_HOLDER
+from bleepstore_minio_compat.dialect.root_holder import ROOT_HOLDER as ROOT_HOLDER
 
 _NAME = re.compile(r"[A-Za-z0-9_+=.@-]{1,128}")
 _STATUSES = {"enabled": True, "on": True, "disabled": False, "off": False}

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from bleepstore_minio_compat.admin.policies.statements import ALSO_GOVERNS
+from bleepstore_minio_compat.dialect.statements import ALSO_GOVERNS
 
 _OF_VERSIONS = {
     f"s3:{verb}Object{noun}": (f"s3:{verb}ObjectVersion{noun}",)

@@ -19,8 +19,8 @@ from urllib.parse import parse_qsl, unquote
 from bleepstore.dialects import ConditionValue, PolicyCondition
 from bleepstore.exchange import Access
 
-from bleepstore_minio_compat.admin.root_holder import ROOT_HOLDER
 from bleepstore_minio_compat.dialect.key_spelling import stored_key
+from bleepstore_minio_compat.dialect.root_holder import ROOT_HOLDER
 
 _Readings: TypeAlias = tuple[ConditionValue, ...]
 _Read: TypeAlias = Callable[[Access, ConditionValue, str], _Readings]

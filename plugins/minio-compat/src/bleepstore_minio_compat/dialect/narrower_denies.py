@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 
 from bleepstore.client.rights import matching_names
 
-from bleepstore_minio_compat.admin.policies.statements import S3, with_governed
 from bleepstore_minio_compat.dialect.actions import ALSO_DENIES
+from bleepstore_minio_compat.dialect.statements import S3, with_governed
 
 _NOT_AT_MINIO = ("Annotation", "UpdateObjectEncryption")
 """Parts of the names of actions for which MinIO has no request."""

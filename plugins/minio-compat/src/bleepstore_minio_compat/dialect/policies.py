@@ -15,8 +15,10 @@ from typing import Any
 from bleepstore.client.rights import is_nested_too_deeply
 from bleepstore.errors import S3Error
 
-from bleepstore_minio_compat.admin.policies.admin_actions import ALL, equivalents
-from bleepstore_minio_compat.admin.policies.statements import (
+from bleepstore_minio_compat.dialect.actions import ALSO_ALLOWS, ALSO_DENIES, ONLY_MINIO
+from bleepstore_minio_compat.dialect.admin_actions import ALL, equivalents
+from bleepstore_minio_compat.dialect.conditions import iam_conditions
+from bleepstore_minio_compat.dialect.statements import (
     ELEMENTS,
     ROOT_KEYS,
     S3,
@@ -26,8 +28,6 @@ from bleepstore_minio_compat.admin.policies.statements import (
     texts_of,
     with_governed,
 )
-from bleepstore_minio_compat.dialect.actions import ALSO_ALLOWS, ALSO_DENIES, ONLY_MINIO
-from bleepstore_minio_compat.dialect.conditions import iam_conditions
 
 Statement = dict[str, Any]
 

@@ -9,10 +9,10 @@ from typing import Any
 from bleepstore.errors import S3Error
 from bleepstore.imports import Translation
 
-from bleepstore_minio_compat.admin.policies.dialect import VERSION, read_policy
-from bleepstore_minio_compat.admin.policies.statements import ELEMENTS, elements_of
 from bleepstore_minio_compat.dialect.actions import ONLY_MINIO
 from bleepstore_minio_compat.dialect.narrower_denies import narrower_denies
+from bleepstore_minio_compat.dialect.statements import ELEMENTS, elements_of
+from bleepstore_minio_compat.dialect.translation import VERSION, read_policy
 
 NOT_SET = "set server.dialect: minio and import again, or write a policy for AWS's rules"
 

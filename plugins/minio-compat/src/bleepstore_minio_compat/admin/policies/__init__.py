@@ -1,1 +1,1 @@
-"""MinIO's policies: their dialect, the built-in policies, and the admin calls for them."""
+"""MinIO's policies: the built-in ones, those of keys, and the admin calls for them."""

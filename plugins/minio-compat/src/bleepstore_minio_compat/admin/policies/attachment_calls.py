@@ -14,8 +14,8 @@ from bleepstore.turns import in_turns
 from bleepstore_minio_compat.admin.admin_call import AdminCall, Request, member
 from bleepstore_minio_compat.admin.minio_errors import MinioError, ignored, translated
 from bleepstore_minio_compat.admin.policies.built_in import BUILT_IN
-from bleepstore_minio_compat.admin.policies.dialect import to_iam
 from bleepstore_minio_compat.admin.policies.named_policies import create, find_arn, no_such_policy
+from bleepstore_minio_compat.dialect.translation import to_iam
 
 MAX_POLICIES = 100
 """Maximum number of names in one call. IAM limits how many of them can be attached."""

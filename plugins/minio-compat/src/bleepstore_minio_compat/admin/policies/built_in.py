@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from bleepstore_minio_compat.admin.policies.dialect import VERSION
+from bleepstore_minio_compat.dialect.translation import VERSION
 
 _EVERYWHERE = {"Resource": ["arn:aws:s3:::*"]}
 _DIAGNOSTICS = "BandwidthMonitor ConsoleLog OBDInfo Profiling Prometheus ServerInfo ServerTrace TopLocksInfo"

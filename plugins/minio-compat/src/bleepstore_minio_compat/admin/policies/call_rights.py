@@ -11,7 +11,7 @@ from bleepstore.exchange import Exchange
 from bleepstore.signed_apis import Iam
 
 from bleepstore_minio_compat.admin.minio_errors import MinioError
-from bleepstore_minio_compat.admin.policies.statements import ROOT_KEYS
+from bleepstore_minio_compat.dialect.statements import ROOT_KEYS
 
 _ACTIONS = {
     "AddUser": "CreateUser",

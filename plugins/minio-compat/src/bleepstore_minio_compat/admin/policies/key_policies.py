@@ -20,8 +20,8 @@ from typing import Any
 
 from bleepstore.admin_calls import Json
 
-from bleepstore_minio_compat.admin.policies.dialect import VERSION, to_iam, to_minio, write_policy
-from bleepstore_minio_compat.admin.policies.statements import ELEMENTS, S3, elements_of
+from bleepstore_minio_compat.dialect.statements import ELEMENTS, S3, elements_of
+from bleepstore_minio_compat.dialect.translation import VERSION, to_iam, to_minio, write_policy
 
 _NO_POLICY: Json = {"Version": "", "Statement": None}
 _DENY_ALL = {"Effect": "Deny", "Action": ["*"], "Resource": [f"{S3}*"]}

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 
-from bleepstore_minio_compat.admin.policies.dialect import VERSION, write_policy
 from bleepstore_minio_compat.admin.policies.key_policies import comparable
-from bleepstore_minio_compat.admin.policies.statements import malformed
 from bleepstore_minio_compat.dialect.narrower_denies import narrower_denies
+from bleepstore_minio_compat.dialect.statements import malformed
+from bleepstore_minio_compat.dialect.translation import VERSION, write_policy
 
 DENY_ALL = {"Version": VERSION, "Statement": [{"Effect": "Deny", "Action": ["*"], "Resource": ["*"]}]}
 

@@ -12,7 +12,7 @@ from bleepstore.errors import S3Error
 
 from bleepstore_minio_compat.admin.entities import check_name
 from bleepstore_minio_compat.admin.policies.built_in import BUILT_IN
-from bleepstore_minio_compat.admin.policies.dialect import to_iam, write_policy
+from bleepstore_minio_compat.dialect.translation import to_iam, write_policy
 from bleepstore_minio_compat.volume.format import Problem
 from bleepstore_minio_compat.volume.format.identity_files import ALL, Group, IdentityFiles
 from bleepstore_minio_compat.volume.identities.imported_policies import (

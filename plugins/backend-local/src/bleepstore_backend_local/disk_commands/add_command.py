@@ -13,9 +13,9 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.terminal import DONE, CommandFailed, format_bytes, print_error, print_outcome
 
 from bleepstore_backend_local.blobs.root_files import DISK_LIST, LOCK
-from bleepstore_backend_local.disks.commands.adding import carry_out_addition, preview_addition
-from bleepstore_backend_local.disks.commands.addition import Addition
-from bleepstore_backend_local.disks.commands.store_disks import (
+from bleepstore_backend_local.disk_commands.adding import carry_out_addition, preview_addition
+from bleepstore_backend_local.disk_commands.addition import Addition
+from bleepstore_backend_local.disk_commands.store_disks import (
     add_disk_argument,
     as_owner,
     check_further_disks,

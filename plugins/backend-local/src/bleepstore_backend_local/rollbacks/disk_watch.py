@@ -24,9 +24,9 @@ from bleepstore.turns import cancel_all
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.root_files import STOPPED, STORE_ID
-from bleepstore_backend_local.disks.lost_files import LostFileSearch
-from bleepstore_backend_local.disks.rollback_problems import older_metadata, unchecked_disk
-from bleepstore_backend_local.disks.stamps import Stamp, StampRecord, read_stamp, save_record, write_stamp
+from bleepstore_backend_local.rollbacks.lost_files import LostFileSearch
+from bleepstore_backend_local.rollbacks.rollback_problems import older_metadata, unchecked_disk
+from bleepstore_backend_local.rollbacks.stamps import Stamp, StampRecord, read_stamp, save_record, write_stamp
 
 ROOT = "root_dir"
 """The id of the first disk in the record."""

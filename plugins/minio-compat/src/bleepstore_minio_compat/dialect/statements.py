@@ -16,8 +16,8 @@ from typing import Any
 from bleepstore.client.rights import matching_names
 from bleepstore.errors import S3Error
 
-from bleepstore_minio_compat.admin.policies.admin_actions import ALL, equivalents
-from bleepstore_minio_compat.admin.root_holder import ROOT_HOLDER
+from bleepstore_minio_compat.dialect.admin_actions import ALL, equivalents
+from bleepstore_minio_compat.dialect.root_holder import ROOT_HOLDER
 
 S3 = "arn:aws:s3:::"
 ROOT_KEYS = f"arn:aws:iam::*:user/{ROOT_HOLDER}"

@@ -12,7 +12,7 @@ from typing import Any
 from bleepstore.storage import DiskStatus
 from bleepstore.terminal import DONE, FOUND, add_json_option, format_bytes, print_json, print_result, table
 
-from bleepstore_backend_local.disks.commands.store_disks import attached, opened_root
+from bleepstore_backend_local.disk_commands.store_disks import attached, opened_root
 from bleepstore_backend_local.disks.disk_list import read_list
 from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.total_space import space_measures

@@ -28,9 +28,9 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_backend_local.blobs.root_files import DISK_LIST
-from bleepstore_backend_local.disks.commands.forgetting import forget_if_empty, forget_missing, missing_disks
-from bleepstore_backend_local.disks.commands.lost_objects import LossSearch, LostObjects
-from bleepstore_backend_local.disks.commands.store_disks import (
+from bleepstore_backend_local.disk_commands.forgetting import forget_if_empty, forget_missing, missing_disks
+from bleepstore_backend_local.disk_commands.lost_objects import LossSearch, LostObjects
+from bleepstore_backend_local.disk_commands.store_disks import (
     add_disk_argument,
     check_further_disks,
     command_line,

@@ -11,7 +11,7 @@ from bleepstore.terminal import CommandFailed, Line, format_bar, format_bytes, p
 
 from bleepstore_backend_local.blobs.journal import living_processes
 from bleepstore_backend_local.blobs.root_files import LOCK
-from bleepstore_backend_local.disks.commands.store_disks import attached
+from bleepstore_backend_local.disk_commands.store_disks import attached
 from bleepstore_backend_local.disks.disk_list import ListedDisk, read_list
 from bleepstore_backend_local.disks.drain_progress import DrainProgress, read_progress
 from bleepstore_backend_local.disks.moving.mover import Mover, unpaced

@@ -16,7 +16,7 @@ from pathlib import Path
 from bleepstore.storage import ENDINGS, BackendFailed
 from bleepstore.storage.disk_files import lock, sync_folder
 
-from bleepstore_backend_local.disks.commands.addition import Addition, plan_addition
+from bleepstore_backend_local.disk_commands.addition import Addition, plan_addition
 from bleepstore_backend_local.disks.disk_list import LOCK, ListedDisk, list_lock
 from bleepstore_backend_local.disks.disk_mark import MARK, Mark, read_mark, write_mark
 from bleepstore_backend_local.disks.folder_checks import FolderRefused

@@ -11,7 +11,7 @@ from bleepstore.storage import Blob, DiskUnavailable, StorageFault, Unavailable
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
-from bleepstore_backend_local.disks.absent_files import LOOKUPS, absent_files
+from bleepstore_backend_local.rollbacks.absent_files import LOOKUPS, absent_files
 
 BATCH = 20_000
 """Lost files whose objects are looked up together, because each lookup scans the rows."""

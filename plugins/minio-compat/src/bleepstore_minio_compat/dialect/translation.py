@@ -18,7 +18,7 @@ from typing import Any
 from bleepstore.client.rights import InvalidJson, is_nested_too_deeply, read_json
 from bleepstore.errors import S3Error
 
-from bleepstore_minio_compat.admin.policies.statements import elements_of, malformed, translate
+from bleepstore_minio_compat.dialect.statements import elements_of, malformed, translate
 
 VERSION = "2012-10-17"
 MAX_BYTES = 20 * 1024
