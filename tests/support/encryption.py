@@ -5,8 +5,8 @@ import random
 from pathlib import Path
 
 import pytest
-from bleepstore.keys.key_create import write_key_file
 from bleepstore.objects.encryption.root_keys import new_key
+from bleepstore_upkeep.keys.key_create import write_key_file
 from botocore.exceptions import ClientError
 
 from tests.support.server import ServerProcess

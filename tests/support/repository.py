@@ -3,9 +3,11 @@
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+BUNDLED_FOLDERS = ("plugins/admin", "plugins/iam", "plugins/testing", "plugins/upkeep")
+"""The distribution of the core ships the packages in these folders."""
 
 
 def core_sources() -> list[Path]:
     """The source files of the core, and of the distributions that use its private modules."""
-    folders = ("core", "plugins/features", "plugins/transfer")
+    folders = ("core", *BUNDLED_FOLDERS, "plugins/features", "plugins/transfer")
     return [path for folder in folders for path in sorted((ROOT / folder / "src").rglob("*.py"))]

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.keys.key_create import write_key_file
 from bleepstore.metadata import DataKey
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.root_keys import new_key
 from bleepstore.settings import EncryptionSettings
 from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore_upkeep.keys.key_create import write_key_file
 
 pytestmark = pytest.mark.anyio
 

@@ -21,3 +21,7 @@ class TestSqlite(PluginHygiene):
 
 class TestUpkeep(PluginHygiene):
     name = "upkeep"
+
+
+class TestCleanup(PluginHygiene):
+    name = "cleanup"

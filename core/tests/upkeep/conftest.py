@@ -2,6 +2,7 @@
 
 from core.tests.upkeep.task_fixtures import (
     bucket,
+    change,
     make_engine,
     node,
     put_blob,
@@ -11,4 +12,14 @@ from core.tests.upkeep.task_fixtures import (
     store,
 )
 
-__all__ = ["bucket", "make_engine", "node", "put_blob", "services", "services_of", "storage", "store"]
+__all__ = [
+    "bucket",
+    "change",
+    "make_engine",
+    "node",
+    "put_blob",
+    "services",
+    "services_of",
+    "storage",
+    "store",
+]

@@ -1,6 +1,8 @@
 """A store with blobs in memory, the services for background tasks, and a clock that the tests control."""
 
+import sqlite3
 from collections.abc import AsyncIterator, Callable
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,6 +12,7 @@ import pytest
 from bleepstore.exchange import Services
 from bleepstore.objects.local import LocalObjects
 from bleepstore.settings import Settings
+from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.memory import MemoryBackend
 
@@ -113,3 +116,15 @@ def put_blob(store, storage, bucket) -> Callable[..., Any]:
         return blob
 
     return put
+
+
+@pytest.fixture
+def change(tmp_path):
+    """Changes rows. With ``is_old``, they get checksums, as damage from before an upgrade does."""
+
+    def change(statement, *, is_old=False):
+        with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as database:
+            assert not is_old or keep_seals(database)
+            assert database.execute(statement).rowcount
+
+    return change

@@ -65,7 +65,7 @@ async def test_task_without_a_batch_limit_always_pauses(monkeypatch, services):
 
 
 async def test_tasks_run_at_start_and_then_at_the_configured_interval(monkeypatch, services):
-    failing, *rounds, copies, _scrub = tasks_of(interval=17)
+    failing, *rounds, copies = tasks_of(interval=17)
     assert (copies.name, copies.per) == ("copies", "store")
     assert (failing.name, failing.per) == ("failing-work", "store")
     assert [task.name for task in rounds] == ["intents", "garbage", "abandoned", "uploads"]

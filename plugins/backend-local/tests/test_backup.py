@@ -29,9 +29,9 @@ from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.copying import copy_database
 from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
-from bleepstore.upkeep.scrub import Finding, Scrub
 from bleepstore_backend_local.backup import backup as backup_module
 from bleepstore_backend_local.backup import blobs as blobs_module
+from bleepstore_upkeep.scrubbing.scrub import Finding, Scrub
 
 pytestmark = pytest.mark.anyio
 

@@ -11,7 +11,7 @@ from tests.support.encryption import MODES, encrypting_server, key_file
 from tests.support.status_client import call
 
 ONE_AT_A_TIME = """
-from bleepstore.keys import outdated_versions
+from bleepstore_upkeep.keys import outdated_versions
 outdated_versions.SECONDS = 0
 """
 

@@ -9,7 +9,7 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content, CreateBucket, DeleteObject, Reserve
 from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_upstream import Upstream
-from bleepstore.upkeep.rescanning import upstream_listing
+from bleepstore.upkeep import upstream_listing
 from bleepstore_transfer import rescan_command
 
 

@@ -10,8 +10,8 @@ import pytest
 from bleepstore.metadata import Attributes, Checksum
 from bleepstore.objects.checksums import ALGORITHMS, checksummer
 from bleepstore.objects.file_tree import Spelling, _folded
+from bleepstore.upkeep.findings import is_key
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.findings import is_key
 from bleepstore_transfer.import_sources import Item, Opened, Source
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.run_report import Report

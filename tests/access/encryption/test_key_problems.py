@@ -4,12 +4,12 @@ import urllib.request
 
 import boto3
 import pytest
-from bleepstore.keys.transit import TokenState
-from bleepstore.keys.transit_settings import TransitSettings
-from bleepstore.keys.transit_token import TokenWatch
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import new_key
 from bleepstore.secret import Secret
+from bleepstore_upkeep.keys.transit import TokenState
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
+from bleepstore_upkeep.keys.transit_token import TokenWatch
 
 from tests.support.accounts import FIRST, Account
 from tests.support.commands import run
@@ -19,7 +19,7 @@ from tests.support.status_client import acknowledge, problems, wait_for_problem,
 from tests.support.waiting import wait_for
 
 HOUR, DAY = 3600, 86_400
-EAGER_PROBES = "from bleepstore.keys import key_problems\nkey_problems.PROBE_INTERVAL = 0\n"
+EAGER_PROBES = "from bleepstore_upkeep.keys import key_problems\nkey_problems.PROBE_INTERVAL = 0\n"
 
 
 @pytest.fixture

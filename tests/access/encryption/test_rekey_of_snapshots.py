@@ -2,12 +2,12 @@
 
 import json
 
-from bleepstore.keys.outdated_versions import OutdatedVersions, Position
-from bleepstore.keys.rekey_command import Rekey
 from bleepstore.metadata import Encryption
 from bleepstore.metadata.commands import PutBucketDocument, RestoreVersion
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.sqlite.damaged_keys import key_tests
+from bleepstore_upkeep.keys.outdated_versions import OutdatedVersions, Position
+from bleepstore_upkeep.keys.rekey_command import Rekey
 
 from tests.support.commands import run, run_command
 from tests.support.stored_snapshots import LARGE, on_store

@@ -1,12 +1,12 @@
 """The provider ``transit`` with HashiCorp Vault."""
 
 import pytest
-from bleepstore.keys.transit import TransitProvider
-from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable, UnknownKey
 from bleepstore.secret import Secret
 from bleepstore.settings import Duration
 from bleepstore.testing.key_providers import KeyProviderKit
+from bleepstore_upkeep.keys.transit import TransitProvider
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
 
 from tests.support.emulators.vault import DOCUMENTED_POLICY
 from tests.support.encryption import ARN, KEY

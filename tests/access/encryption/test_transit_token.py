@@ -5,11 +5,11 @@ import re
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.keys import transit_token
-from bleepstore.keys.transit import TransitProvider
-from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import Duration
+from bleepstore_upkeep.keys import transit_token
+from bleepstore_upkeep.keys.transit import TransitProvider
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
 
 from tests.support.emulators.vault import DOCUMENTED_POLICY
 from tests.support.forward_proxy import forward_proxy

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from bleepstore.app import create_app
 from bleepstore.settings import Settings
-from bleepstore.upkeep import background_scrub
 from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock
+from bleepstore_upkeep.scrubbing import background_scrub
 
 from tests.faults.disks.disk_server import content
 from tests.faults.disks.stored_disks import damage, store_fixture, unmounted  # noqa: F401

@@ -24,8 +24,8 @@ from typing import Any
 from bleepstore.app.hooks import StartFailed
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.upkeep.cleanup import AbandonedWrites, expire_uploads, remove_garbage
-from bleepstore.upkeep.scrub import Scrub
 from bleepstore_features.lifecycle.task import Lifecycle
+from bleepstore_upkeep.scrubbing.scrub import Scrub
 
 from tests.faults.flips.flipped_store import SNAPSHOT, FlippedStore
 from tests.faults.flips.local_server import Answer, LocalServer, Request

@@ -4,9 +4,9 @@ import json
 import shutil
 
 import pytest
-from bleepstore.keys.rekey_command import Rekey
 from bleepstore.metadata import Encryption
 from bleepstore.s3.replica_protocol import REPLICA
+from bleepstore_upkeep.keys.rekey_command import Rekey
 
 from tests.faults.salvage.database_damage import all_rows, change, leaves_of, root_page, zero_page
 from tests.support.commands import run, run_command

@@ -22,9 +22,9 @@ from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore.terminal import NO_STORE
 from bleepstore.upkeep.cleanup import remove_garbage
-from bleepstore.upkeep.scrub import Finding, Scrub
-from bleepstore.upkeep.scrub_progress import ScrubProgress
 from bleepstore_backend_local.plugin import LocalSettings
+from bleepstore_upkeep.scrubbing.scrub import Finding, Scrub
+from bleepstore_upkeep.scrubbing.scrub_progress import ScrubProgress
 from botocore.client import Config
 from botocore.exceptions import BotoCoreError, ClientError
 

@@ -9,8 +9,8 @@ from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import SetDialect, SetQuota
 from bleepstore.upkeep.damaged_objects import resolve_replaced
-from bleepstore.upkeep.scrub import Scrub
-from bleepstore.upkeep.scrub_report import describe
+from bleepstore_upkeep.scrubbing.scrub import Scrub
+from bleepstore_upkeep.scrubbing.scrub_report import describe
 from botocore.exceptions import ClientError
 
 from tests.faults.salvage.database_damage import change

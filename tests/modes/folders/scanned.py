@@ -8,7 +8,7 @@ from botocore.exceptions import ClientError
 from tests.support.server import ServerProcess
 
 QUICK_ROUNDS = """
-from bleepstore.upkeep.rescanning import bucket_scan, listing_guard, scan_round, scanner
+from bleepstore_upkeep.rescanning import bucket_scan, listing_guard, scan_round, scanner
 scan_round.MIN_PAUSE, scan_round.PAUSE_FACTOR, scanner.SLOW_ROUND = 0.05, 1, 3600
 bucket_scan.ROWS, bucket_scan.BATCH = 3, 4
 """

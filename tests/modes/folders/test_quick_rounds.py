@@ -14,7 +14,7 @@ from tests.support.runs.chance import SEED, rounds
 
 STEPS = """
 import asyncio, pathlib
-from bleepstore.upkeep.rescanning import quick_rounds
+from bleepstore_upkeep.rescanning import quick_rounds
 from bleepstore_backend_files import watching
 
 scanner.SLOW_ROUND, scan_round.STABLE_AGE, watching.PART, watching.PAGE = 0, 10**9, 3, 50

@@ -15,7 +15,6 @@ QUICK = (
     "core/tests/http",
     "core/tests/xml",
     # The store, and the code that deletes data
-    "core/tests/keys",
     "core/tests/metadata",
     "core/tests/objects",
     "core/tests/sqlite",
@@ -23,6 +22,7 @@ QUICK = (
     "core/tests/upkeep",
     "plugins/backend-local/tests/backups/test_pruning_policy.py",
     "plugins/backend-local/tests/test_writing.py",
+    "plugins/upkeep/tests",
     # One real server: the S3 API, and the permissions of users
     "tests/e2e",
     "tests/access/iam/test_object_rights.py",

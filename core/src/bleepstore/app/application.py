@@ -48,7 +48,7 @@ from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import is_trial
-from bleepstore.config.data_directory import check_system, placed
+from bleepstore.config.data_directory import FILES, check_system, placed
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
 from bleepstore.http.identifiers import random_digits
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
@@ -137,6 +137,7 @@ class App:
         """Open the engines and get ready for requests. Raises :class:`StartFailed`."""
         self._shared = SharedState()
         async with self._stopped_on_failure():
+            self._check_scans()
             self._shared[SharedMemory] = memory = SharedMemory()
             self._running.callback(memory.close)
             self._shared[OperationTable], replacements = self._hooks.operation_table(self._context())
@@ -198,6 +199,7 @@ class App:
         from bleepstore.app.store_dialect import check_dialect_names
 
         check_dialect_names(self._hooks, self._settings.server)
+        self._check_scans()
         try:
             metadata, storage, objects = self._build_engines(opens_store=False)
         except START_FAULTS as error:
@@ -208,6 +210,17 @@ class App:
         if self._settings.server.for_tests:
             check_engines_for_tests(self._settings, metadata, storage)
         return self._check_settings(storage, objects)
+
+    def _check_scans(self) -> None:
+        """Raises ConfigError for a served folder without scans, because its listings would be wrong."""
+        if self._configured.storage.backend != FILES or self._manager.has_plugin("upkeep"):
+            return
+        from bleepstore.config.folder_layout import check_folder_settings
+
+        check_folder_settings(self._configured)  # it has the message for a disabled plugin
+        raise ConfigError(
+            "a served folder needs the plugin upkeep, which is not installed: see `bleepstore plugins`"
+        )
 
     def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
         """Raises ConfigError for settings that the backend cannot honour. Returns warnings."""

@@ -11,8 +11,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import Holder
 from bleepstore.problems import Problem, Problems
 from bleepstore.storage import ENDINGS
-from bleepstore.upkeep.damaged_objects import KIND, blob_of, record_holders
-from bleepstore.upkeep.scrub_report import describe_holder
+from bleepstore.upkeep.damaged_objects import KIND, blob_of, describe_holder, record_holders
 
 __all__ = ["RecordedDamage", "describe_holder", "record_damaged_blobs"]
 

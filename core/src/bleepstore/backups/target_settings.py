@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bleepstore.keys.backup_key import backup_section, configured_target, shared_key_warnings
+from bleepstore.config.backup_key import backup_section, configured_target, shared_key_warnings
 from bleepstore.optional.parts import part_with
 from bleepstore.settings import Settings
 

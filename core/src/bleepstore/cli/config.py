@@ -50,10 +50,10 @@ def _check(options: Namespace) -> None:
     from bleepstore.backups.target_settings import backup_warnings
     from bleepstore.cli.launcher import Sources, check_exposed_files
     from bleepstore.cli.start_checks import check_configuration
+    from bleepstore.config.backup_key import configured_target
     from bleepstore.config.data_directory import database_path, is_located
     from bleepstore.config.named_files import check_exclusions, check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
-    from bleepstore.keys.backup_key import configured_target
 
     loaded, plugins = configuration(options.config)
     if is_located(loaded.settings):

@@ -1,1 +1,1 @@
-"""Background tasks of the process that writes the database: cleanup, lifecycle rules, events and scrubs."""
+"""Background work that every store needs, and the listings and rules that the tasks of plugins share."""

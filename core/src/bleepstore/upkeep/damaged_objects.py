@@ -19,6 +19,7 @@ from bleepstore.metadata.bucket_copies import HIDDEN, stored_name
 from bleepstore.monitoring.client_text import quoted
 from bleepstore.problems import MAX_RECORDS, MORE, Problem
 from bleepstore.storage import Damaged, StorageFault
+from bleepstore.terminal import printable
 
 KIND = "damaged-object"
 GATEWAY_REMEDY = "Upload the object again, or delete it; with versioning, delete this version."
@@ -121,6 +122,14 @@ def resolve_unnamed(services: Services, begun: int) -> None:
     for problem in services.problems.recorded(KIND):
         if not blob_of(problem) and problem.since <= begun:
             services.problems.resolve(KIND, problem.subject)
+
+
+def describe_holder(holder: Holder) -> str:
+    """Bucket and key, with the version or the upload."""
+    text = f"{holder.bucket}/{printable(holder.key)}"
+    if holder.version is not None:
+        text += f" (version {holder.version})"
+    return text + (f" (upload {holder.upload})" if holder.upload is not None else "")
 
 
 def blob_of(problem: Problem) -> str:

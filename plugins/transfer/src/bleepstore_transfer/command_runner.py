@@ -17,7 +17,7 @@ from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.sqlite.files.private_folder import end_process
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
-from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
+from bleepstore.upkeep.upstream_listing import gateway_of
 from bleepstore.user_input.bucket_addresses import address, whole_bucket
 
 from bleepstore_transfer.run_report import Report

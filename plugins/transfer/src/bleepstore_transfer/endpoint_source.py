@@ -15,7 +15,7 @@ from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.tags import object_tags
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.rescanning.findings import is_selected, is_usable
+from bleepstore.upkeep.findings import is_selected, is_usable
 from bleepstore.xml.shapes import Tag
 
 from bleepstore_transfer.import_sources import PIECE, Item, Opened, Source, attributes_of

@@ -23,9 +23,9 @@ from bleepstore.objects.store import CHANGED
 from bleepstore.sqlite.files.folder_kinds import check_ordinary_folder, is_backup, refuse_path_of_target
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.rescanning.parallel_work import for_each
-from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, is_same
+from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions
+from bleepstore.upkeep.upstream_listing import gateway_of, is_same
 from bleepstore.user_input.bucket_addresses import merge_prefixes
 
 from bleepstore_transfer import s3_endpoint

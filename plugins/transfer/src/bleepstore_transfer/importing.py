@@ -25,8 +25,8 @@ from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.parallel_work import for_each
-from bleepstore.upkeep.rescanning.upstream_listing import Upstream, gateway_of, is_same, upstream_of
+from bleepstore.upkeep.parallel_work import for_each
+from bleepstore.upkeep.upstream_listing import Upstream, gateway_of, is_same, upstream_of
 from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.user_input.bucket_addresses import merge_prefixes, whole_bucket
 

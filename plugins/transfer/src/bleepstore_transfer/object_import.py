@@ -31,8 +31,8 @@ from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.s3.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
-from bleepstore.upkeep.rescanning.findings import is_reachable
-from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
+from bleepstore.upkeep.findings import is_reachable
+from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.command_runner import CircuitBreaker
 from bleepstore_transfer.import_sources import SMALL, Item, ItemReader, Opened

@@ -18,9 +18,9 @@ from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication import IMPORTED, KeyHistory, Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.terminal import CommandFailed
+from bleepstore.upkeep.findings import is_reachable
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.findings import is_reachable
-from bleepstore.upkeep.rescanning.parallel_work import for_each
+from bleepstore.upkeep.parallel_work import for_each
 
 from bleepstore_transfer import replica_plan
 from bleepstore_transfer.command_runner import counting

@@ -1,7 +1,7 @@
 """``bleepstore rescan``: compares the metadata of a gateway with the cloud. ``--fix`` updates the metadata.
 
 The store of a served folder can also be rescanned while its server runs. The comparison is in
-the core: ``bleepstore.upkeep.rescanning``.
+``bleepstore_upkeep.rescanning``.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterator
 from functools import partial
+from importlib.util import find_spec
 
 from bleepstore.exchange import Services
 from bleepstore.interprocess import system
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.rescanning.rescan import Rescan
-from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, upstream_of
 from bleepstore.upkeep.store_listing import all_buckets, all_rows
+from bleepstore.upkeep.upstream_listing import gateway_of, upstream_of
 
 from bleepstore_transfer.command_runner import add_options, counting, run_on_store, warn_of_live_objects
 from bleepstore_transfer.run_report import Report
@@ -31,11 +31,17 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
+    if find_spec("bleepstore_upkeep") is None:
+        raise CommandFailed(
+            "the command rescan needs the plugin upkeep, which is not installed: see `bleepstore plugins`"
+        )
     store = partial(options.open_store, shared=options.settings.storage.backend == "files")
     return asyncio.run(run_on_store(options, store, partial(_rescan, options)))
 
 
 async def _rescan(options: Namespace, services: Services, report: Report) -> None:
+    from bleepstore_upkeep.rescanning.rescan import Rescan  # the help works without this package
+
     gateway = gateway_of(services)
     if gateway is None:
         remedy = "check this store with `bleepstore scrub`"

@@ -23,7 +23,7 @@ from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.registry import Registry
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.parallel_work import for_each
+from bleepstore.upkeep.parallel_work import for_each
 
 from bleepstore_transfer.bucket_settings import (
     DEFAULT_CLASS,

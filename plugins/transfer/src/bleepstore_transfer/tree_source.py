@@ -22,7 +22,7 @@ from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage.file_names import OURS, escape_reason, escapes, key_of
 from bleepstore.storage.guessed_types import guess_content_type
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.rescanning.findings import is_selected, is_usable
+from bleepstore.upkeep.findings import is_selected, is_usable
 
 from bleepstore_transfer import tree_index
 from bleepstore_transfer.batched_calls import BatchedCalls

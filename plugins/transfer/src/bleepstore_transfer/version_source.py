@@ -9,7 +9,7 @@ from typing import Any
 
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.s3.replica_protocol import SOURCE_VERSION
-from bleepstore.upkeep.rescanning.findings import is_usable
+from bleepstore.upkeep.findings import is_usable
 
 from bleepstore_transfer.endpoint_source import EndpointSource
 from bleepstore_transfer.import_sources import Item, Opened

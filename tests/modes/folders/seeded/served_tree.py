@@ -22,7 +22,7 @@ WIDER_RACES = """
 import asyncio, fcntl, random, time
 from bleepstore.interprocess import paged_listings
 from bleepstore.objects.gateway import foreign_files
-from bleepstore.upkeep.rescanning import moved_files
+from bleepstore_upkeep.rescanning import moved_files
 from bleepstore_backend_files import mounts, reading, tree
 
 scan_round.MIN_PAUSE, foreign_files.SAVE_TIME, reading.PIECE = 0.01, 0.01, 32 * 1024

@@ -46,7 +46,7 @@ FAULTS = {
 """Faults of release 0.5: how a promise breaks, and the prelude that brings the fault back."""
 BOTH_KINDS_OF_ROUNDS = """
 import asyncio
-from bleepstore.upkeep.rescanning import quick_rounds
+from bleepstore_upkeep.rescanning import quick_rounds
 
 async def quick_scan(self, original=quick_rounds.QuickRounds.scan):
     with open(self._services.objects.folder.place + ".rounds", "ab") as rounds:

@@ -23,8 +23,8 @@ from bleepstore.metadata import Refused
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.objects.name_rules import stored_key
-from bleepstore.upkeep.rescanning.findings import UNREACHABLE
-from bleepstore.upkeep.rescanning.parallel_work import for_each
+from bleepstore.upkeep.findings import UNREACHABLE
+from bleepstore.upkeep.parallel_work import for_each
 
 from bleepstore_transfer.plugin_sources.bucket_state import ENABLED, SUSPENDED, BucketState
 from bleepstore_transfer.plugin_sources.source_items import (

@@ -12,8 +12,8 @@ from bleepstore.exchange import Services
 from bleepstore.imports import ImportSource, SourceBucket, Unreadable
 from bleepstore.metadata import BucketRecord, Refused
 from bleepstore.terminal import CommandFailed
+from bleepstore.upkeep.findings import is_selected
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.findings import is_selected
 
 from bleepstore_transfer.command_runner import counting
 from bleepstore_transfer.plugin_sources.bucket_import import BucketImport, preview

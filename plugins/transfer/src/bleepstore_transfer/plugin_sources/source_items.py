@@ -14,7 +14,7 @@ from bleepstore.objects.server_body import MD5
 from bleepstore.s3.replica_protocol import MULTIPART_ETAG
 from bleepstore.s3.requested_version import is_version_id
 from bleepstore.s3.tags import object_tags
-from bleepstore.upkeep.rescanning.findings import is_key
+from bleepstore.upkeep.findings import is_key
 from bleepstore.xml.shapes import Tag
 
 from bleepstore_transfer.import_sources import Item, ItemReader, Opened, attributes_of

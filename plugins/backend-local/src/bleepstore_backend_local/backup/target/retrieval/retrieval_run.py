@@ -17,7 +17,7 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage import Damaged
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed, counted, format_bytes
-from bleepstore.upkeep.rescanning.parallel_work import for_each
+from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import all_rows
 from bleepstore.user_input.bucket_addresses import Address
 

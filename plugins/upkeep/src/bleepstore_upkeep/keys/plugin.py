@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bleepstore.exchange import Services
-from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyProvider, KeyUnavailable
 from bleepstore.plugin import (
     API_VERSION,
@@ -20,6 +19,8 @@ from bleepstore.plugin import (
     hookimpl,
 )
 from bleepstore.problems import Problem
+
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
 
 if TYPE_CHECKING:
     from bleepstore.admin_calls import CallSpec
@@ -37,7 +38,7 @@ class KeysPlugin:
         tasks = [BackgroundTask(name="keys", run=protect_keys, per="node")]
         transit = context.settings.sections.get("encryption.transit")
         if isinstance(transit, TransitSettings):
-            from bleepstore.keys.transit_token import TASK, keep_token
+            from bleepstore_upkeep.keys.transit_token import TASK, keep_token
 
             tasks.append(BackgroundTask(name=TASK, run=partial(keep_token, transit), per="node"))
         return tasks
@@ -46,7 +47,7 @@ class KeysPlugin:
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
         checks = [ProblemCheck(name="encryption keys", run=find_key_problems)]
         if isinstance(context.settings.sections.get("encryption.transit"), TransitSettings):
-            from bleepstore.keys.transit_token import TASK, find_token_problems
+            from bleepstore_upkeep.keys.transit_token import TASK, find_token_problems
 
             checks.append(ProblemCheck(name=TASK, run=find_token_problems))
         if context.settings.server.tls.certificate is not None:
@@ -55,7 +56,7 @@ class KeysPlugin:
 
     @hookimpl
     def bleepstore_admin_calls(self) -> Iterable[CallSpec]:
-        from bleepstore.keys.key_calls import CALLS
+        from bleepstore_upkeep.keys.key_calls import CALLS
 
         return CALLS
 
@@ -105,7 +106,7 @@ class KeysPlugin:
 
 
 def build_transit(context: Context) -> KeyProvider:
-    from bleepstore.keys.transit import TransitProvider
+    from bleepstore_upkeep.keys.transit import TransitProvider
 
     return TransitProvider(context.section)
 
@@ -139,7 +140,7 @@ async def find_key_problems(services: Services) -> Iterable[Problem]:
         keys = await services.metadata.data_keys()  # with the results of its tests
     if not (settings.has_root_key or settings.kms_key or any(key.provider for key in keys)):
         return damaged
-    from bleepstore.keys.key_problems import KeyCheck
+    from bleepstore_upkeep.keys.key_problems import KeyCheck
 
     if KeyCheck not in services.shared:
         services.shared[KeyCheck] = KeyCheck(keyring, services.problems, services.directory)

@@ -12,11 +12,11 @@ from bleepstore.plugin import Context
 from bleepstore.problems import MORE, Problem
 from bleepstore.settings import Settings, StorageSettings, UpkeepSettings
 from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.upkeep import background_scrub
 from bleepstore.upkeep.cleanup import DAY
-from bleepstore.upkeep.plugin import plugin
-from bleepstore.upkeep.scrub import Scrub, SliceResult
-from bleepstore.upkeep.scrub_progress import RECORD, ScrubProgress
+from bleepstore_upkeep.plugin import plugin
+from bleepstore_upkeep.scrubbing import background_scrub
+from bleepstore_upkeep.scrubbing.scrub import Scrub, SliceResult
+from bleepstore_upkeep.scrubbing.scrub_progress import RECORD, ScrubProgress
 
 from tests.support.waiting import PATIENCE
 

@@ -19,9 +19,10 @@ from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.pacer import Pacer
 from bleepstore.storage import StorageFault, Unsupported
 from bleepstore.storage.watched import FolderPart, FolderWatch, Seen
-from bleepstore.upkeep.rescanning.bucket_scan import ROWS, BucketScan
-from bleepstore.upkeep.rescanning.moved_files import MissingRows
-from bleepstore.upkeep.rescanning.scan_round import FAILURE_COST, Round
+
+from bleepstore_upkeep.rescanning.bucket_scan import ROWS, BucketScan
+from bleepstore_upkeep.rescanning.moved_files import MissingRows
+from bleepstore_upkeep.rescanning.scan_round import FAILURE_COST, Round
 
 MIN_PAUSE = 1.25
 """Seconds. A file that was too young for one round is old enough for the next."""

@@ -13,10 +13,10 @@ from bleepstore.metadata import MetadataUnavailable
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.storage import Blob, Damaged, Unavailable
 from bleepstore.testing.memory import MemoryBackend
-from bleepstore.upkeep import scrub as room
 from bleepstore.upkeep.cleanup import remove_garbage
-from bleepstore.upkeep.scrub import Finding, Kind, Scrub
-from bleepstore.upkeep.scrub_report import describe
+from bleepstore_upkeep.scrubbing import scrub as room
+from bleepstore_upkeep.scrubbing.scrub import Finding, Kind, Scrub
+from bleepstore_upkeep.scrubbing.scrub_report import describe
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

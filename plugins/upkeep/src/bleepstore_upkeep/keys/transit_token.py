@@ -14,12 +14,13 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 
 from bleepstore.exchange import Services
-from bleepstore.keys.transit import TokenState, TransitProvider
-from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable
 from bleepstore.problems import Problem
 from bleepstore.terminal import format_duration, format_time
 from bleepstore.turns import is_set_within
+
+from bleepstore_upkeep.keys.transit import TokenState, TransitProvider
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
 
 TASK = "transit token"
 RENEWAL_INTERVALS = 0.5, 300.0

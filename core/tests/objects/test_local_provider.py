@@ -3,10 +3,10 @@
 from contextlib import contextmanager
 
 import pytest
-from bleepstore.keys.key_create import write_key_file
 from bleepstore.objects.encryption.root_keys import LocalProvider, new_key
 from bleepstore.settings import EncryptionSettings
 from bleepstore.testing.key_providers import KeyProviderKit
+from bleepstore_upkeep.keys.key_create import write_key_file
 
 ROOT_KEY = new_key()
 

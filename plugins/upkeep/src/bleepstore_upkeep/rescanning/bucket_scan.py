@@ -19,10 +19,11 @@ from bleepstore.pacer import Pacer
 from bleepstore.storage import NotMounted, StorageFault, Unavailable
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
-from bleepstore.upkeep.rescanning.findings import NO_RIGHT, UNREACHABLE, is_key
-from bleepstore.upkeep.rescanning.moved_files import MissingRows
-from bleepstore.upkeep.rescanning.scan_round import MAX_SKIPPED, Round
-from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
+from bleepstore.upkeep.findings import NO_RIGHT, UNREACHABLE, is_key
+from bleepstore.upkeep.upstream_listing import gateway_of
+
+from bleepstore_upkeep.rescanning.moved_files import MissingRows
+from bleepstore_upkeep.rescanning.scan_round import MAX_SKIPPED, Round
 
 ROWS = 2000
 """Rows in a page."""

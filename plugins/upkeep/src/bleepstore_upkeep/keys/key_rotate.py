@@ -7,8 +7,8 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from bleepstore.config.backup_key import has_target, shared_key_warnings
 from bleepstore.exchange import Services
-from bleepstore.keys.backup_key import has_target, shared_key_warnings
 from bleepstore.metadata import DataKey, MetadataBusy
 from bleepstore.objects.encryption.keyring import Keyring, root_key_of
 from bleepstore.sqlite.damaged_keys import check_data_keys

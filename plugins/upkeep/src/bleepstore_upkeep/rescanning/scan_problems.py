@@ -9,7 +9,8 @@ from __future__ import annotations
 from bleepstore.monitoring.client_text import quoted
 from bleepstore.monitoring.failing_work import MAX_EXAMPLES, one_line
 from bleepstore.problems import Problem
-from bleepstore.upkeep.rescanning.scan_round import Round
+
+from bleepstore_upkeep.rescanning.scan_round import Round
 
 SYSTEM_NAMES = (".", "@", "#", "$", "lost+found/")
 """Beginnings of the names that programs create, such as ``.git``, ``@eaDir`` and ``#recycle``."""

@@ -12,11 +12,9 @@ from argparse import ArgumentParser, Namespace
 from collections import Counter
 from collections.abc import Sequence
 
+from bleepstore.config.backup_key import has_target
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.keys.backup_key import has_target
-from bleepstore.keys.key_rotate import OLD_BACKUPS, keyring_of
-from bleepstore.keys.rekeyed_copies import RekeyedCopies, encrypting_bucket
 from bleepstore.metadata import (
     BucketRecord,
     MetadataBusy,
@@ -43,6 +41,9 @@ from bleepstore.terminal import (
 )
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.user_input.bucket_addresses import address, merge_prefixes
+
+from bleepstore_upkeep.keys.key_rotate import OLD_BACKUPS, keyring_of
+from bleepstore_upkeep.keys.rekeyed_copies import RekeyedCopies, encrypting_bucket
 
 PAGE = 1000
 AT_ONCE = 8

@@ -10,13 +10,14 @@ from time import monotonic
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
-from bleepstore.keys.rekeyed_copies import encrypting_bucket
 from bleepstore.metadata import BucketRecord, DataKey, VersionEntry
 from bleepstore.metadata.encryption import SSE_C, SSE_S3, Encryption
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.objects.encryption.bucket_defaults import BucketDefaults
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.store_listing import PAGE, open_and_hidden_buckets
+
+from bleepstore_upkeep.keys.rekeyed_copies import encrypting_bucket
 
 SECONDS = 0.25
 """After this time, a call ends with the counts so far."""

@@ -28,9 +28,9 @@ from bleepstore.storage import StorageFault
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.terminal import format_time
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning.parallel_work import for_each
-from bleepstore.upkeep.rescanning.upstream_listing import Upstream, is_same, upstream_of
+from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows
+from bleepstore.upkeep.upstream_listing import Upstream, is_same, upstream_of
 
 
 class _NoFindings:

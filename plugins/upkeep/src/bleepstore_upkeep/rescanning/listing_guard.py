@@ -15,9 +15,10 @@ from bleepstore.exchange import Exchange, Handler, Reply, Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.objects.gateway.folder_objects import FolderObjects
 from bleepstore.objects.gateway.key_locks import KeyLocks
-from bleepstore.upkeep.rescanning.bucket_scan import BucketScan
-from bleepstore.upkeep.rescanning.scan_round import Round
-from bleepstore.upkeep.rescanning.scan_state import POLL_INTERVAL, ScanState
+
+from bleepstore_upkeep.rescanning.bucket_scan import BucketScan
+from bleepstore_upkeep.rescanning.scan_round import Round
+from bleepstore_upkeep.rescanning.scan_state import POLL_INTERVAL, ScanState
 
 LISTINGS = frozenset({"ListBuckets", "ListObjects", "ListObjectsV2", "ListObjectVersions"})
 LISTING_TIMEOUT = 5.0

@@ -23,15 +23,16 @@ from bleepstore.problems import Problem
 from bleepstore.storage import AccessRefused, NotMounted, StorageFault
 from bleepstore.storage.watched import Skipped
 from bleepstore.terminal import counted, format_duration
+from bleepstore.upkeep.findings import NO_BUCKET_NAME, skipped_folder
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.rescanning import scan_problems
-from bleepstore.upkeep.rescanning.bucket_scan import BucketScan
-from bleepstore.upkeep.rescanning.findings import NO_BUCKET_NAME, skipped_folder
-from bleepstore.upkeep.rescanning.listing_guard import ListingGuard
-from bleepstore.upkeep.rescanning.moved_files import MissingRows
-from bleepstore.upkeep.rescanning.scan_round import Round
-from bleepstore.upkeep.rescanning.scan_state import Scanned, ScanState
 from bleepstore.upkeep.store_listing import readable_buckets
+
+from bleepstore_upkeep.rescanning import scan_problems
+from bleepstore_upkeep.rescanning.bucket_scan import BucketScan
+from bleepstore_upkeep.rescanning.listing_guard import ListingGuard
+from bleepstore_upkeep.rescanning.moved_files import MissingRows
+from bleepstore_upkeep.rescanning.scan_round import Round
+from bleepstore_upkeep.rescanning.scan_state import Scanned, ScanState
 
 PROGRESS_INTERVAL = 3.0
 """Seconds between two lines about a first scan."""
@@ -86,7 +87,7 @@ class Scanner(Scans):
         if folders.total() + len(folders) <= MAX_WATCHED and (
             watch := self._storage.watch(limit=MAX_WATCHED)
         ):
-            from bleepstore.upkeep.rescanning.quick_rounds import QuickRounds
+            from bleepstore_upkeep.rescanning.quick_rounds import QuickRounds
 
             await QuickRounds(self._services, watch, self._create).run()
 

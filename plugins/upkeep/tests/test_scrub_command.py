@@ -17,9 +17,9 @@ from bleepstore.terminal import CommandFailed
 from bleepstore.testing.memory import MemoryBackend
 from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.metadata import Store
-from bleepstore.upkeep import scrub_command
-from bleepstore.upkeep.scrub import Finding, Kind
-from bleepstore.upkeep.scrub_report import describe
+from bleepstore_upkeep.scrubbing import scrub_command
+from bleepstore_upkeep.scrubbing.scrub import Finding, Kind
+from bleepstore_upkeep.scrubbing.scrub_report import describe
 
 
 @pytest.fixture

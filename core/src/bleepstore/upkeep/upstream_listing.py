@@ -14,7 +14,7 @@ from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
 from bleepstore.terminal import counted
-from bleepstore.upkeep.rescanning.findings import (
+from bleepstore.upkeep.findings import (
     NO_BUCKET_NAME,
     NO_RIGHT,
     Findings,

@@ -1,8 +1,8 @@
 """When a scan adopts a file, and how long it pauses."""
 
 from bleepstore.storage.watched import Seen, Skipped
-from bleepstore.upkeep.rescanning import moved_files, quick_rounds, scan_round
-from bleepstore.upkeep.rescanning.scan_round import MAX_SKIPPED, MIN_PAUSE, STABLE_AGE, Round
+from bleepstore_upkeep.rescanning import moved_files, quick_rounds, scan_round
+from bleepstore_upkeep.rescanning.scan_round import MAX_SKIPPED, MIN_PAUSE, STABLE_AGE, Round
 
 NOW = 10**12
 

@@ -1,4 +1,4 @@
-"""What the commands for keys know about the backups at a URL, and about their key."""
+"""Reads the target and the key of the backups at a URL from the settings."""
 
 from __future__ import annotations
 

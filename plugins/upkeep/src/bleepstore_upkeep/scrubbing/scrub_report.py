@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any
 
-from bleepstore.metadata import Holder
 from bleepstore.terminal import counted, printable
-from bleepstore.upkeep.scrub import Finding, Kind, Totals
+from bleepstore.upkeep.damaged_objects import describe_holder
+
+from bleepstore_upkeep.scrubbing.scrub import Finding, Kind, Totals
 
 SHOWN = 5
 """How many objects a line names."""
@@ -60,11 +61,3 @@ def totals_as_json(totals: Totals) -> dict[str, Any]:
     if totals.has_unchecked_rows:
         looked["has_unchecked_rows"] = True
     return {"kind": "summary", **looked, **{kind.value: totals.found[kind] for kind in Kind}}
-
-
-def describe_holder(holder: Holder) -> str:
-    """Bucket and key, with the version or the upload."""
-    text = f"{holder.bucket}/{printable(holder.key)}"
-    if holder.version is not None:
-        text += f" (version {holder.version})"
-    return text + (f" (upload {holder.upload})" if holder.upload is not None else "")

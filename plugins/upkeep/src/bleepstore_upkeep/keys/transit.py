@@ -22,9 +22,10 @@ from typing import Any, NamedTuple
 from bleepstore import __version__
 from bleepstore.client.http_transport import HttpTransport
 from bleepstore.client.transport import ClientError, Request
-from bleepstore.keys.transit_settings import TOKEN, TransitSettings
 from bleepstore.kms import KeyProvider, KeyUnavailable, UnknownKey, key_arn, key_name
 from bleepstore.user_input.byte_order_marks import decode_text
+
+from bleepstore_upkeep.keys.transit_settings import TOKEN, TransitSettings
 
 MAX_REPLY_BYTES = 4 * 1024 * 1024
 """The description of a key lists all its versions."""

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from time import monotonic, process_time
 
 from bleepstore.storage.watched import Seen, Skipped
-from bleepstore.upkeep.rescanning.moved_files import NewKeys
+
+from bleepstore_upkeep.rescanning.moved_files import NewKeys
 
 MIN_PAUSE = 2.0
 """Seconds."""

@@ -13,8 +13,15 @@ from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.sqlite.key_rows import KeyRow, unchecked_keys
 from bleepstore.storage import Layout
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_error
-from bleepstore.upkeep.scrub import METADATA, Finding, Kind, Scrub
-from bleepstore.upkeep.scrub_report import UNCHECKED_ROWS, as_json, describe, summary, totals_as_json
+
+from bleepstore_upkeep.scrubbing.scrub import METADATA, Finding, Kind, Scrub
+from bleepstore_upkeep.scrubbing.scrub_report import (
+    UNCHECKED_ROWS,
+    as_json,
+    describe,
+    summary,
+    totals_as_json,
+)
 
 
 def configure(parser: ArgumentParser) -> None:

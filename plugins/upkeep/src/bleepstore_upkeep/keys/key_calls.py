@@ -7,11 +7,12 @@ from collections import Counter
 from collections.abc import Sequence
 
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
-from bleepstore.keys.key_problems import missing_root_keys, probe_provider
-from bleepstore.keys.outdated_versions import OutdatedVersions, Position
 from bleepstore.kms import KeyUnavailable
 from bleepstore.metadata import DataKey
 from bleepstore.objects.encryption.keyring import Keyring, root_key_of
+
+from bleepstore_upkeep.keys.key_problems import missing_root_keys, probe_provider
+from bleepstore_upkeep.keys.outdated_versions import OutdatedVersions, Position
 
 CHECK_TIMEOUT = 5.0
 """Seconds for the answers of a key service."""

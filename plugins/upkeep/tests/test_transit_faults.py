@@ -9,11 +9,11 @@ import subprocess
 import sys
 
 import pytest
-from bleepstore.keys.transit import MAX_REPLY_BYTES, TransitProvider
-from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable, UnknownKey
 from bleepstore.secret import Secret
 from bleepstore.settings import Duration
+from bleepstore_upkeep.keys.transit import MAX_REPLY_BYTES, TransitProvider
+from bleepstore_upkeep.keys.transit_settings import TransitSettings
 
 from tests.support.emulators.faulty_http import Faults, cut_off, listening, reset, silent, stalled
 
@@ -170,9 +170,9 @@ def test_invalid_setting_is_refused(settings, message):
 
 @pytest.mark.ci
 def test_plugin_does_not_import_provider():
-    code = "import sys, bleepstore.keys.plugin; print(*sys.modules)"
+    code = "import sys, bleepstore_upkeep.keys.plugin; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert not {"bleepstore.keys.transit", "bleepstore.client", "cryptography"} & set(modules.split())
+    assert not {"bleepstore_upkeep.keys.transit", "bleepstore.client", "cryptography"} & set(modules.split())
 
 
 async def test_token_file_in_utf_16_is_read(service, make_provider, tmp_path):

@@ -1,6 +1,6 @@
 """Checks all data once in ``upkeep.scrub_days``, one slice at a time, while the server handles requests.
 
-:mod:`~bleepstore.upkeep.scrub_progress` decides which slice is next, and when a round is complete. This task
+``scrub_progress.py`` decides which slice is next, and when a round is complete. This task
 only reports problems and moves no files, because requests in progress may need them. To move files, run
 ``bleepstore scrub``. The code that checks is imported when the first slice is due.
 """
@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.upkeep.cleanup import DAY
-from bleepstore.upkeep.scrub_progress import SLICES, ScrubProgress
+
+from bleepstore_upkeep.scrubbing.scrub_progress import SLICES, ScrubProgress
 
 if TYPE_CHECKING:
-    from bleepstore.upkeep.scrub import Scrub
+    from bleepstore_upkeep.scrubbing.scrub import Scrub
 
 MAX_SLEEP = 600.0
 """Seconds. A sleep does not count the time in which the machine is suspended."""
@@ -49,8 +50,9 @@ async def scrub_periodically(services: Services, days: int) -> None:
 
 def _paced_scrub(services: Services) -> Scrub:
     from bleepstore.pacer import Pacer
-    from bleepstore.upkeep.scrub import Scrub
-    from bleepstore.upkeep.scrub_report import describe
+
+    from bleepstore_upkeep.scrubbing.scrub import Scrub
+    from bleepstore_upkeep.scrubbing.scrub_report import describe
 
     pacer = Pacer.of(services)
     return Scrub(services, lambda finding: log.error("%s", describe(finding)), at_once=1, pacer=pacer)
@@ -59,7 +61,8 @@ def _paced_scrub(services: Services) -> Scrub:
 async def _end_lap(services: Services, scrub: Scrub, progress: ScrubProgress) -> None:
     """Check the metadata, even if a missing disk keeps the round from ending."""
     from bleepstore.upkeep.damaged_objects import resolve_unnamed
-    from bleepstore.upkeep.scrub_report import UNCHECKED_ROWS, summary
+
+    from bleepstore_upkeep.scrubbing.scrub_report import UNCHECKED_ROWS, summary
 
     if is_intact := await scrub.check_metadata():
         await scrub.check_counts()

@@ -1,0 +1,1 @@
+"""Reads and verifies all stored data: in the background, and with the command ``scrub``."""
