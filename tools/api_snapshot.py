@@ -22,10 +22,11 @@ from typing import Any
 import griffe
 from bleepstore.old_names.renamed_modules import RENAMED
 from bleepstore.plugin import API_VERSION
-from bleepstore.testing.published import PUBLISHED, PUBLISHED_FUNCTIONS
+from bleepstore_testing.kits.published import PUBLISHED, PUBLISHED_FUNCTIONS
+from forwarding_files import source_module, targets
 
 ROOT = Path(__file__).parent.parent
-SOURCES = ROOT / "core" / "src"
+SOURCES = [ROOT / "core" / "src", *sorted(ROOT.glob("plugins/*/src"))]
 SNAPSHOT = ROOT / "specs" / "api-snapshot.json"
 HARMLESS = {
     "hookspecs": {griffe.BreakageKind.PARAMETER_ADDED_REQUIRED},
@@ -41,17 +42,21 @@ Json = dict[str, Any]
 
 
 @functools.cache
-def package() -> griffe.Module:
-    """The core, read by griffe. This takes seconds."""
+def _packages() -> griffe.ModulesCollection:
+    """The core and the packages to which it forwards, read by griffe. This takes seconds."""
     logging.getLogger("griffe").setLevel(logging.ERROR)
-    loaded = griffe.load(
-        "bleepstore",
-        search_paths=[SOURCES],
-        allow_inspection=False,
-        resolve_aliases=True,
-    )
-    assert isinstance(loaded, griffe.Module)
-    return loaded
+    loader = griffe.GriffeLoader(search_paths=SOURCES, allow_inspection=False)
+    parts = {target.partition(".")[0] for target in targets().values()}
+    for name in (*sorted(parts), "bleepstore"):
+        loader.load(name)
+    loader.resolve_aliases()
+    return loader.modules_collection
+
+
+def _source(name: str) -> Any:
+    """The definition of a name below ``bleepstore``, which can be old or forwarded. Raises KeyError."""
+    full_name = f"bleepstore.{name}"
+    return _packages()[source_module(RENAMED.get(full_name, full_name))]
 
 
 SUBCLASSES = {"dict[type[Any], Any]": "SharedState"}
@@ -60,12 +65,11 @@ SUBCLASSES = {"dict[type[Any], Any]": "SharedState"}
 
 def snapshot() -> Json:
     """The snapshot of the present sources."""
-    core = package()
-    modules = {name: _pruned(core[name]) for name in PUBLISHED}
+    modules = {name: _pruned(_source(name)) for name in PUBLISHED}
     for path in PUBLISHED_FUNCTIONS:
         name, _, function = path.rpartition(".")
         module = modules.setdefault(name, {"kind": "module", "members": {}})
-        module["members"][function] = _pruned(core[path].final_target)
+        module["members"][function] = _pruned(_source(path).final_target)
     return {"api_version": list(API_VERSION), "modules": modules}
 
 
@@ -74,7 +78,7 @@ def as_published(recorded: Json) -> Json:
     modules = {}
     for name, module in recorded["modules"].items():
         try:
-            members = package()[RENAMED.get(f"bleepstore.{name}", name).removeprefix("bleepstore.")].members
+            members = _source(name).members
         except KeyError:
             members = {}
         modules[name] = {
@@ -155,7 +159,7 @@ def _members(thing: griffe.Object) -> Iterator[tuple[str, griffe.Object]]:
             continue
         member = found.final_target if isinstance(found, griffe.Alias) else found
         if isinstance(member, griffe.Module):
-            if not thing.path.startswith("bleepstore.testing."):
+            if not thing.path.startswith("bleepstore_testing.kits."):
                 continue
             yield name, member
         elif name != "pytestmark":

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bleepstore.optional.own_packages import BUNDLED
-from bleepstore.testing.published import may_import
+from bleepstore_testing.kits.published import may_import
 from grimp import ImportGraph
 from importlinter import Contract, ContractCheck, fields, output
 

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from bleepstore import hookspecs
-from bleepstore.testing.published import PUBLISHED, PUBLISHED_FUNCTIONS
+from bleepstore_testing.kits.published import PUBLISHED, PUBLISHED_FUNCTIONS
 from generated_part import replace_part, update
 
 PAGE = Path(__file__).parent.parent / "specs" / "plugin-api.md"

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -12,7 +13,8 @@ from typing import Any
 import pytest
 from bleepstore import plugin
 from bleepstore.old_names.renamed_modules import VERSION_1
-from bleepstore.testing.published import PUBLISHED, may_import
+from bleepstore_testing.kits.published import PUBLISHED, may_import
+from forwarding_files import source_module
 
 TOOLS = Path(__file__).parents[2] / "tools"
 SOURCES = TOOLS.parent / "core" / "src" / "bleepstore"
@@ -109,9 +111,11 @@ def test_plugins_may_import_exactly_the_published_modules_and_sqlite():
 
 
 def test_published_names_have_docstrings():
-    paths = [SOURCES / name.replace(".", "/") for name in PUBLISHED]
-    paths = [path / "__init__" if path.parent == SOURCES and path.is_dir() else path for path in paths]
-    files = [path if path.is_dir() else path.with_suffix(".py") for path in paths]
+    files = []
+    for name in PUBLISHED:
+        file = Path(find_spec(source_module(f"bleepstore.{name}")).origin)
+        is_inner_package = file.name == "__init__.py" and "." in name
+        files.append(file.parent if is_inner_package else file)
     rules = "--select=D100,D101,D102,D103,D104,D106"
     command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", rules, *files]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

@@ -9,12 +9,13 @@ import pytest
 from bleepstore.metadata.commands import Barrier
 from bleepstore.old_names.renamed_modules import RENAMED, VERSION_1
 from bleepstore.settings import Settings
+from forwarding_files import source_module
 
 
 @pytest.mark.parametrize(("old", "new"), RENAMED.items())
 def test_import_by_old_name_gives_the_renamed_module(old, new):
     assert importlib.import_module(old) is importlib.import_module(new)
-    assert importlib.import_module(new).__spec__.name == new
+    assert importlib.import_module(new).__spec__.name in (new, source_module(new))
 
 
 def test_import_of_unknown_module_still_fails():

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, is_dataclass
 
 import pytest
 from bleepstore._values import HashableValue, Value
-from bleepstore.testing.published import PUBLISHED
+from bleepstore_testing.kits.published import PUBLISHED
 
 
 def sample_class(base, **options):

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-FOLDERS = ("tests", "core/tests", "core/src/bleepstore/testing", "plugins/*/tests")
+FOLDERS = ("tests", "core/tests", "plugins/testing/src", "plugins/*/tests")
 ROW = re.compile(r"^\| (\d+) \| ", re.MULTILINE)
 NAMED = re.compile(r"wire\s+traps?\s+(\d+(?:(?:,|\s+and)\s+\d+)*)", re.IGNORECASE)
 PAGE = [int(number) for number in ROW.findall((ROOT / "specs/wire-traps.md").read_text("utf-8"))]

@@ -34,9 +34,9 @@ from tests.support.ports import answers
 from tests.support.server import ServerProcess
 from tests.support.shell import isolate
 
-KIT = Path(__file__).parents[2] / "core/src"
-if KIT.is_dir():
-    sys.path.append(str(KIT))  # so that a checkout needs no installation, where another endpoint is given
+# With these folders, a checkout needs no installation to test another endpoint.
+for folder in ("core/src", "plugins/testing/src"):
+    sys.path.append(str(Path(__file__).parents[2] / folder))
 
 pytest.register_assert_rewrite("bleepstore.testing.s3")
 

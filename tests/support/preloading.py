@@ -22,6 +22,8 @@ LIBRARIES = (
 )
 """Servers and commands import these at their first use."""
 PACKAGES = (
+    "bleepstore_testing.plugin",
+    "bleepstore_testing.rehearsal",
     "bleepstore_admin",
     "bleepstore_iam",
     "bleepstore_upkeep",

@@ -1,7 +1,7 @@
 """A Sphinx extension that adds the reference for plugins to the site.
 
-The modules and their names come from the recorded API, which follows ``bleepstore.testing.published``. This
-extension writes a page for each module below ``bleepstore``, and autodoc fills it from the code.
+The modules and their names come from the recorded API, which follows ``bleepstore_testing.kits.published``.
+This extension writes a page for each module below ``bleepstore``, and autodoc fills it from the code.
 """
 
 from __future__ import annotations
@@ -17,8 +17,10 @@ from importlib import import_module
 from itertools import groupby
 from typing import Any
 
-from bleepstore.testing.published import may_import
+from bleepstore.optional.own_packages import is_built_in
+from bleepstore_testing.kits.published import may_import
 from docutils import nodes
+from forwarding_files import public_module, source_module
 from sphinx import addnodes
 from sphinx.application import Sphinx
 from sphinx.pycode import ModuleAnalyzer
@@ -60,11 +62,12 @@ def definitions(module: str) -> Mapping[str, ast.stmt]:
 def defining_module(module: str, name: str) -> str:
     """The module whose source defines a name that ``module`` has, possibly by an import."""
     member = getattr(import_module(module), name)
-    for candidate in (module, *sorted(sys.modules)):
-        names = vars(sys.modules[candidate]) if candidate.startswith("bleepstore.") else {}
+    for candidate in (source_module(module), *sorted(sys.modules)):
+        is_source = is_built_in(candidate) and candidate == source_module(candidate)
+        names = vars(sys.modules[candidate]) if is_source else {}
         if name in names and names[name] is member and name in definitions(candidate):
             return candidate
-    return module
+    return source_module(module)
 
 
 def constant_lines(name: str, home: str) -> Iterator[str]:
@@ -110,9 +113,12 @@ def module_section(module: str, published: Modules) -> Iterator[str]:
     """The paragraphs of a module. A name that another published module defines becomes a link."""
     yield f".. automodule:: {module}"
     homes = {name: defining_module(module, name) for name in published[module]}
-    imported = [name for name, home in homes.items() if home != module and name in published.get(home, ())]
+    public_homes = {name: public_module(home) for name, home in homes.items()}
+    imported = [
+        name for name, home in public_homes.items() if home != module and name in published.get(home, ())
+    ]
     if imported:
-        links = ", ".join(f":obj:`~{homes[name]}.{name}`" for name in imported)
+        links = ", ".join(f":obj:`~{public_homes[name]}.{name}`" for name in imported)
         yield f"You can also import these names from this module: {links}."
     lines = {name: getattr(definitions(home).get(name), "lineno", 0) for name, home in homes.items()}
     for name in sorted(homes.keys() - imported, key=lambda name: (homes[name], lines[name], name)):
@@ -153,8 +159,10 @@ def add_to_navigation(app: Sphinx, name: str, source: list[str]) -> None:
 
 
 def is_public(cls: type) -> bool:
-    package, _, name = f"{cls.__module__}.{cls.__name__}".partition(".")
-    return package != "bleepstore" or may_import(name)
+    package, _, name = f"{public_module(cls.__module__)}.{cls.__name__}".partition(".")
+    if package == "bleepstore":
+        return may_import(name)
+    return not is_built_in(package)
 
 
 def public_bases(cls: type) -> Sequence[type]:

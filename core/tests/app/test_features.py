@@ -68,8 +68,9 @@ def inactive(*disabled):
 
 def test_each_folder_is_a_plugin_with_its_name():
     points = {one.name: one.module for one in entry_points(group="bleepstore") if is_feature(one)}
-    assert points == {package.rpartition(".")[2]: f"{package}.plugin" for package in PACKAGES}
-    assert points.keys() == {feature.name for feature in FEATURES}
+    assert points == {feature.name: type(feature).__module__ for feature in FEATURES}
+    assert points.pop("rehearsal") == "bleepstore_testing.plugin"
+    assert points == {name: f"bleepstore_features.{name}.plugin" for name in points}
 
 
 @pytest.mark.parametrize("feature", FEATURES, ids=lambda feature: feature.name)

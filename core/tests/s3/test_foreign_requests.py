@@ -21,7 +21,7 @@ from bleepstore.s3.foreign_names import (
 from bleepstore.s3.foreign_requests import may_be_foreign
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable, row
-from bleepstore.testing import emptying, event_recording, initial_state
+from bleepstore_testing.server_process import emptying, event_recording, initial_state
 from built_in_operations import ROWS
 
 pytestmark = pytest.mark.anyio

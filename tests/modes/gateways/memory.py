@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import boto3
-from bleepstore.testing.s3.report import table
+from bleepstore_testing.kits.s3.report import table
 from botocore.config import Config
 
 from tests.support.accounts import FIRST

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import boto3
-from bleepstore.testing.s3.report import FAILED, PASSED, Result
+from bleepstore_testing.kits.s3.report import FAILED, PASSED, Result
 from botocore.config import Config
 
 from tests.modes.gateways.foreign import Cloud, Held

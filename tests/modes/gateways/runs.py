@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from bleepstore.testing.s3.report import FAILED, PASSED, Report, Result
+from bleepstore_testing.kits.s3.report import FAILED, PASSED, Report, Result
 
 from tests.modes.gateways.pins import PINS
 from tests.modes.gateways.verdict import judge, reasons

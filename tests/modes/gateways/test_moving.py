@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from bleepstore.testing.s3.report import FAILED
+from bleepstore_testing.kits.s3.report import FAILED
 
 from tests.modes.gateways.moving import Moving, moving
 

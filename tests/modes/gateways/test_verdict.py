@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from bleepstore.testing.s3.report import FAILED, PASSED, SKIPPED, Result
+from bleepstore_testing.kits.s3.report import FAILED, PASSED, SKIPPED, Result
 
 from tests.modes.gateways.matrix import run
 from tests.modes.gateways.pins import PINS

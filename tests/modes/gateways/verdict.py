@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from bleepstore.testing.s3.report import FAILED, PASSED, SKIPPED, Result, table
+from bleepstore_testing.kits.s3.report import FAILED, PASSED, SKIPPED, Result, table
 
 
 @dataclass

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
-from bleepstore.testing.s3.run import TimedOut, _deadline
+from bleepstore_testing.kits.s3.run import TimedOut, _deadline
 
 from tests.modes.windows import store as commands
 from tests.support.repository import ROOT

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from bleepstore.interprocess.system import start_time
 from bleepstore.testing import Server
-from bleepstore.testing.own_requests import OwnClient
+from bleepstore_testing.server.own_requests import OwnClient
 
 from tests.modes.windows.store import CTRL_C, press
 from tests.support.waiting import PATIENCE, wait_for

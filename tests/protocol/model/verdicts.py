@@ -210,7 +210,7 @@ HEADERS = (
     honoured(
         "x-amz-bypass-governance-retention",
         "DeleteObject DeleteObjects PutObjectRetention",
-        TestedIn("core/src/bleepstore/testing/s3/areas/object_locks.py"),
+        TestedIn("plugins/testing/src/bleepstore_testing/kits/s3/areas/object_locks.py"),
     ),
     # Encryption. A bucket key changes only a label, and only together with ``aws:kms``.
     honoured(SSE, f"{NEW_OBJECTS} CreateSession", Stored("aws:kms")),

@@ -26,8 +26,8 @@ ELSEWHERE = {
     "ConditionalRequestConflict": "core/tests/http/test_pipeline.py",  # an answer of AWS
     "InsufficientStorage": "core/tests/http/test_pipeline.py",  # a full disk
     "InvalidEncryptionAlgorithmError": "tests/access/encryption/test_customer_keys.py",  # it needs HTTPS
-    "InvalidObjectState": "core/tests/rehearsal/test_cold_storage.py",  # a store for tests
-    "RestoreAlreadyInProgress": "core/tests/rehearsal/test_cold_storage.py",
+    "InvalidObjectState": "plugins/testing/tests/rehearsal/test_cold_storage.py",  # a store for tests
+    "RestoreAlreadyInProgress": "plugins/testing/tests/rehearsal/test_cold_storage.py",
     "QuotaExceeded": "core/tests/s3/test_quotas.py",  # a quota, which no S3 operation sets
     "OperationAborted": "core/tests/http/test_pipeline.py",  # a race lost eight times
     "RequestTimeout": "core/tests/http/test_protocol.py",  # half a minute of silence

@@ -9,8 +9,8 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from bleepstore.cli.skeleton.distribution import Skeleton
 from bleepstore.testing.storage import damage_file
+from bleepstore_testing.templates.distribution import Skeleton
 from botocore.exceptions import BotoCoreError, ClientError
 
 from tests.release.install.installing import PIP, ROOT, run

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from bleepstore.cli.skeleton.distribution import Skeleton
+from bleepstore_testing.templates.distribution import Skeleton
 
 from tests.release.pages.manual_pages import ROOT
 from tests.release.pages.page_run import run_page

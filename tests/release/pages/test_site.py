@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from bleepstore.testing.published import PUBLISHED
+from bleepstore_testing.kits.published import PUBLISHED
 
 from tests.support.repository import ROOT
 

@@ -39,9 +39,11 @@ FIXED_LIMITS = {
     "seconds for which a presigned URL of Signature Version 4 is valid": (
         "bleepstore.auth.signatures.sigv4.WEEK"
     ),
-    "requests that a server for tests remembers": "bleepstore.rehearsal.request_log.CAPACITY",
-    "faults and holds, on a server for tests": "bleepstore.rehearsal.faults.fault_calls.MAX_FAULTS",
-    "seconds for which a fault delays a request": ("bleepstore.rehearsal.faults.fault_members.MAX_DELAY"),
+    "requests that a server for tests remembers": "bleepstore_testing.rehearsal.request_log.CAPACITY",
+    "faults and holds, on a server for tests": "bleepstore_testing.rehearsal.faults.fault_calls.MAX_FAULTS",
+    "seconds for which a fault delays a request": (
+        "bleepstore_testing.rehearsal.faults.fault_members.MAX_DELAY"
+    ),
     "access keys of a user": "bleepstore.iam.access_keys.MAX_ADDED_KEYS",
     "the same for AWS's CreateAccessKey": "bleepstore.iam.access_keys.MAX_ACCESS_KEYS",
     "characters of a session policy, without white space": "bleepstore.iam.sts.MAX_POLICY",
@@ -52,8 +54,10 @@ FIXED_LIMITS = {
     "folders of a user's policies that the console lists": "bleepstore.admin.own_folder_calls.MAX_FOLDERS",
     "characters of all inline policies of a user or group": "bleepstore.iam.inline_policies.MAX_DOCUMENT",
     "batch jobs of an account that have not ended": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
-    "steps in which a server for tests ages a bucket": "bleepstore.rehearsal.age_call.MAX_STEPS",
-    "days of a restored copy, on a server for tests": ("bleepstore.rehearsal.cold.restore_object.MAX_DAYS"),
+    "steps in which a server for tests ages a bucket": "bleepstore_testing.rehearsal.age_call.MAX_STEPS",
+    "days of a restored copy, on a server for tests": (
+        "bleepstore_testing.rehearsal.cold.restore_object.MAX_DAYS"
+    ),
 }
 """The constants of the rows in ``docs/reference/limits.md`` that name no setting."""
 

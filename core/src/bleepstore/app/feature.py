@@ -1,4 +1,4 @@
-"""The base class of features: the plugins in ``bleepstore_features``, and ``bleepstore.rehearsal``.
+"""The base class of features: the plugins in ``bleepstore_features``, and ``bleepstore_testing.plugin``.
 
 A feature is one folder. It has those of these files that it needs, and the modules with its own work:
 

@@ -13,6 +13,14 @@ from bleepstore.plugin import PROJECT
 
 def core_imports(package: str) -> Iterator[tuple[str, str]]:
     """The imports from the core in a package: ``FILE:LINE`` and the dotted name below ``bleepstore``."""
+    for where, imported in all_imports(package):
+        project, _, name = imported.partition(".")
+        if project == PROJECT and name:
+            yield where, name
+
+
+def all_imports(package: str) -> Iterator[tuple[str, str]]:
+    """The imports in a package: ``FILE:LINE`` and the dotted name."""
     spec = find_spec(package)
     if spec is None:
         return
@@ -28,9 +36,7 @@ def core_imports(package: str) -> Iterator[tuple[str, str]]:
                 continue
             origin = f"{'.' * node.level}{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for alias in node.names:
-                project, _, name = f"{origin}{alias.name}".partition(".")
-                if project == PROJECT and name:
-                    yield f"{file.name}:{node.lineno}", name
+                yield f"{file.name}:{node.lineno}", f"{origin}{alias.name}"
 
 
 def renamed_imports(module: str) -> dict[str, str]:

@@ -27,8 +27,6 @@ EXAMPLES = (
     "bleepstore user session --rights read-only:photos --for 1h  # temporary keys",
     "bleepstore user remove kim",
     "bleepstore plugins",
-    "bleepstore plugin new backend tape  # writes the package bleepstore-backend-tape",
-    "bleepstore conformance --endpoint http://127.0.0.1:9000 -k list_buckets",
     "bleepstore completion bash > bleepstore.bash",
     "bleepstore admin server",
     "bleepstore admin usage",

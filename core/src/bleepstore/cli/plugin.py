@@ -38,12 +38,6 @@ COMMANDS = {
     ),
     "Tools": (
         ("plugins", "list the installed plugins", "bleepstore.cli.plugins"),
-        ("plugin", "create the source code of a new plugin", "bleepstore.cli.skeleton.command"),
-        (
-            "conformance",
-            "run the S3 conformance kit against any server",
-            "bleepstore.testing.conformance_command",
-        ),
         ("completion", "print the completion script of a shell", "bleepstore.cli.completion"),
     ),
 }

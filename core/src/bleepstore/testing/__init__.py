@@ -13,9 +13,15 @@ and inherits all tests:
 The kits import pytest. The server imports neither the kits nor pytest.
 """
 
+import sys
 from contextlib import suppress
 from importlib import import_module
 from typing import TYPE_CHECKING
+
+from bleepstore.old_names import forwarding
+
+# The code is in plugins/testing. All other files in this folder forward to it.
+forwarding.import_target(__name__, "bleepstore_testing")
 
 # pytest imports this package in every project, so only the use of a name reports a failed import. The early
 # import lets the server keep the real functions that a test may patch later.
@@ -32,7 +38,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name: str) -> object:
-        """Import ``mock_s3`` at its first use, or repeat an import that has failed."""
+        """Import ``mock_s3`` or a module at its first use, or repeat an import that has failed."""
         if name not in _MODULES:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+            return forwarding.submodule(sys.modules[__name__], name)
         return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)

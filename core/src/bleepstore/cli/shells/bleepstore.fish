@@ -50,7 +50,7 @@ function _shtab_bleepstore_using
   test "$_shtab_bleepstore_cmdpath" = "$argv"
 end
 
-set -g _shtab_bleepstore_commands serve config 'config check' 'config show' 'config schema' 'config init' status health trace find mv sql presign user 'user add' 'user list' 'user remove' 'user key' 'user session' plugins plugin 'plugin new' 'plugin new backend' conformance completion alerts 'alerts test' admin 'admin server' 'admin usage' 'admin quota' 'admin uploads' 'admin tasks' 'admin requests' 'admin log-level' 'admin confirm-clock' 'admin configuration' 'admin explain' 'admin analytics' 'admin analytics run' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin keep-deleted' batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch confirm' 'batch cancel' lifecycle events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' 'replication remove' snapshot 'snapshot add' 'snapshot list' 'snapshot remove' fork undo cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster drain' 'cluster remove' 'cluster restart-log' 'cluster rescue-log' 'cluster export' 'cluster leave' server disks 'disks list' 'disks add' 'disks drain' 'disks forget' backup backups 'backups list' 'backups find' 'backups get' 'backups check' 'backups remove' restore salvage console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
+set -g _shtab_bleepstore_commands serve config 'config check' 'config show' 'config schema' 'config init' status health trace find mv sql presign user 'user add' 'user list' 'user remove' 'user key' 'user session' plugins completion alerts 'alerts test' admin 'admin server' 'admin usage' 'admin quota' 'admin uploads' 'admin tasks' 'admin requests' 'admin log-level' 'admin confirm-clock' 'admin configuration' 'admin explain' 'admin analytics' 'admin analytics run' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin keep-deleted' batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch confirm' 'batch cancel' lifecycle events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' 'replication remove' snapshot 'snapshot add' 'snapshot list' 'snapshot remove' fork undo plugin 'plugin new' 'plugin new backend' conformance cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster drain' 'cluster remove' 'cluster restart-log' 'cluster rescue-log' 'cluster export' 'cluster leave' server disks 'disks list' 'disks add' 'disks drain' 'disks forget' backup backups 'backups list' 'backups find' 'backups get' 'backups check' 'backups remove' restore salvage console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
 set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --acknowledge --add --address --also --alt-access-key --alt-secret-key --as-bucket --at --backup --bucket --ca-bundle --certs-dir --compression --config --config-dir --console-address --days --delimiter --disable --disk --enable --encoding --endpoint --exclude --expires --files --for --format --host --into --json --keep-days --key --key-file --keys --larger-than --last --limit --manifest --mode --name --new-disk --new-storage-class --newer-than --node --nodes --number --objects --older-than --policy --port --prefix --priority --profile --region --remove --replace --report --rights --rule --secret-env --secret-file --secret-key --set --size --skip-lines --smaller-than --snapshot --source-ip --storage-class --suffix --tag --target --timeout --to --token-file --until --user --wait --words --workers -k -n
 
 complete -c bleepstore -e
@@ -206,28 +206,6 @@ complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_
 complete -c bleepstore -n '_shtab_bleepstore_using plugins' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using plugins' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using plugins' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
-complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a plugin -d 'Create the source code of a new plugin.'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin; and test $_shtab_bleepstore_npos -eq 0' -a new -d 'write the files of a package'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new; and test $_shtab_bleepstore_npos -eq 0' -a backend -d 'a storage backend with passing tests'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -l native -d 'store each object under its bucket and key (for clouds); otherwise the server chooses names'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -l json -d 'print JSON'
-complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend; and test $_shtab_bleepstore_npos -eq 1' -ka "(__fish_complete_directories)" -d 'new folder (default: bleepstore-backend-NAME)'
-complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a conformance -d 'Run the S3 conformance kit against a server and print a table of the results. Credentials and region come from the options, else from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, else from boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not run. The tests create their own buckets and delete them.'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l endpoint -x -d 'server to test (default: $BLEEPSTORE_ENDPOINT, $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL)'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l access-key -x -d KEY
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l secret-key -x -d SECRET
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l profile -x -d 'profile in the AWS configuration'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l region -x -d 'region of the server (default: us-east-1)'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l alt-access-key -x -d 'keys of a second account; without them, tests with two accounts are skipped'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l alt-secret-key -x -d SECRET
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l ca-bundle -xka "(__fish_complete_path (commandline -ct))" -d 'CA certificates that the client trusts (default: $AWS_CA_BUNDLE)'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -s k -x -d 'run only matching tests, such as -k '"'"'listing and not v1'"'"''
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l timeout -x -d 'timeout of one test: seconds, or a duration such as 5m (default: 120)'
-complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l json -xka "(__fish_complete_path (commandline -ct))" -d 'print all results as JSON instead of the table, or write them to FILE'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a completion -d 'Print the completion script of a shell.'
 complete -c bleepstore -n '_shtab_bleepstore_using completion' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using completion; and test $_shtab_bleepstore_npos -eq 0' -ka "bash zsh fish" -d shell
@@ -606,6 +584,28 @@ complete -c bleepstore -n '_shtab_bleepstore_using undo' -l dry-run -d 'show wha
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
+complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a plugin -d 'Create the source code of a new plugin.'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin; and test $_shtab_bleepstore_npos -eq 0' -a new -d 'write the files of a package'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new; and test $_shtab_bleepstore_npos -eq 0' -a backend -d 'a storage backend with passing tests'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -l native -d 'store each object under its bucket and key (for clouds); otherwise the server chooses names'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend' -l json -d 'print JSON'
+complete -c bleepstore -n '_shtab_bleepstore_using plugin new backend; and test $_shtab_bleepstore_npos -eq 1' -ka "(__fish_complete_directories)" -d 'new folder (default: bleepstore-backend-NAME)'
+complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a conformance -d 'Run the S3 conformance kit against a server and print a table of the results. Credentials and region come from the options, else from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, else from boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not run. The tests create their own buckets and delete them.'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l endpoint -x -d 'server to test (default: $BLEEPSTORE_ENDPOINT, $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL)'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l access-key -x -d KEY
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l secret-key -x -d SECRET
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l profile -x -d 'profile in the AWS configuration'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l region -x -d 'region of the server (default: us-east-1)'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l alt-access-key -x -d 'keys of a second account; without them, tests with two accounts are skipped'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l alt-secret-key -x -d SECRET
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l ca-bundle -xka "(__fish_complete_path (commandline -ct))" -d 'CA certificates that the client trusts (default: $AWS_CA_BUNDLE)'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -s k -x -d 'run only matching tests, such as -k '"'"'listing and not v1'"'"''
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l timeout -x -d 'timeout of one test: seconds, or a duration such as 5m (default: 120)'
+complete -c bleepstore -n '_shtab_bleepstore_using conformance' -l json -xka "(__fish_complete_path (commandline -ct))" -d 'print all results as JSON instead of the table, or write them to FILE'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a cluster -d 'Try and operate a cluster of several nodes.'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster; and test $_shtab_bleepstore_npos -eq 0' -a dev -d 'Run a cluster on this machine until Ctrl-C.'

@@ -1,48 +1,19 @@
-"""The conformance kit of storage backends of native layout.
+"""The public name of ``bleepstore_testing.kits.native_storage``."""
 
-One class, one fixture, every test inherited, as in ``bleepstore.testing.storage``::
+from typing import TYPE_CHECKING
 
-    from bleepstore.testing.native_storage import NativeStorageKit
-    from bleepstore.testing.storage import StorageFactory
+from bleepstore.old_names.forwarding import mirror
 
-    class TestCloud(NativeStorageKit):
-        capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
-        kept_headers = NativeStorageKit.kept_headers - {"expires"}
+if TYPE_CHECKING:
+    from bleepstore_testing.kits.native_storage import *  # noqa: F403
 
-        @pytest.fixture
-        def make_backend(self) -> StorageFactory:
-            return lambda: CloudBackend("an-empty-container")
+    from bleepstore.testing.native_storage import claiming as claiming
+    from bleepstore.testing.native_storage import cloud as cloud
+    from bleepstore.testing.native_storage import copies as copies
+    from bleepstore.testing.native_storage import listings as listings
+    from bleepstore.testing.native_storage import multipart as multipart
+    from bleepstore.testing.native_storage import names as names
+    from bleepstore.testing.native_storage import objects as objects
+    from bleepstore.testing.native_storage import publishing as publishing
 
-If your cloud cannot do something, declare it with the class attributes of :class:`~.cloud.CloudKit`. To see
-the compared values of failed assertions, call
-``pytest.register_assert_rewrite("bleepstore.testing.native_storage")`` in a ``conftest.py``.
-"""
-
-from __future__ import annotations
-
-from bleepstore.testing.native_storage._renames import RenameTests
-from bleepstore.testing.native_storage._watches import WatchTests
-from bleepstore.testing.native_storage.claiming import ClaimTests
-from bleepstore.testing.native_storage.cloud import CloudKit
-from bleepstore.testing.native_storage.copies import CopyTests
-from bleepstore.testing.native_storage.listings import ListingTests
-from bleepstore.testing.native_storage.multipart import MultipartTests
-from bleepstore.testing.native_storage.names import NameTests
-from bleepstore.testing.native_storage.objects import ObjectTests
-from bleepstore.testing.native_storage.publishing import PublishingTests
-
-__all__ = ["CloudKit", "NativeStorageKit"]
-
-
-class NativeStorageKit(
-    PublishingTests,
-    ObjectTests,
-    NameTests,
-    CopyTests,
-    MultipartTests,
-    ListingTests,
-    ClaimTests,
-    RenameTests,
-    WatchTests,
-):
-    """Tests for backends of native layout. Inherit it and override ``make_backend``."""
+mirror(__name__, "bleepstore_testing.kits.native_storage")

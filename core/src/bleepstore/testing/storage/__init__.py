@@ -1,55 +1,14 @@
-"""The conformance kit of storage backends.
+"""The public name of ``bleepstore_testing.kits.storage``."""
 
-To test your backend, write one class with one fixture. It inherits all tests::
+from typing import TYPE_CHECKING
 
-    from bleepstore.testing.storage import OpaqueStorageKit, StorageFactory
+from bleepstore.old_names.forwarding import mirror
 
-    class TestShelf(OpaqueStorageKit):
-        capabilities = Capabilities(layout=Layout.OPAQUE, inline=True)
+if TYPE_CHECKING:
+    from bleepstore_testing.kits.storage import *  # noqa: F403
 
-        @pytest.fixture
-        def make_backend(self, tmp_path: Path) -> StorageFactory:
-            return lambda: ShelfBackend(tmp_path)
+    from bleepstore.testing.storage import all_layouts as all_layouts
+    from bleepstore.testing.storage import opaque_layout as opaque_layout
+    from bleepstore.testing.storage import reading as reading
 
-``make_backend`` creates a backend that is not started. Each call creates another one with the same stored
-data, as when a server restarts. For native layout, inherit
-``bleepstore.testing.native_storage.NativeStorageKit``. For the capability ``scrub``, inherit
-``bleepstore.testing.scrubbed_storage.ScrubbedStorageKit``. If tests can list everything that your backend
-stores, override :meth:`StorageKit.traces`: then the kit finds remains of writes that no read would find.
-Override :meth:`StorageKit.damage` too: then the kit tests whether the backend notices damage. Without
-these methods, their tests are skipped, and the end of the report says what was not tested.
-
-The kit needs pytest, hypothesis, and the pytest plugin of anyio, which the core installs. To see the compared
-values of failed assertions, call ``pytest.register_assert_rewrite("bleepstore.testing.storage")`` in a
-``conftest.py``.
-"""
-
-from bleepstore.testing.storage.all_layouts import STORE, StorageFactory, StorageKit
-from bleepstore.testing.storage.opaque_layout import OpaqueStorageKit
-from bleepstore.testing.storage.reading import (
-    KIB,
-    MIB,
-    MOST_AT_ONCE,
-    SIZE,
-    damage_file,
-    new_name,
-    open_files,
-    patient,
-    random_bytes,
-)
-
-__all__ = [
-    "KIB",
-    "MIB",
-    "MOST_AT_ONCE",
-    "SIZE",
-    "STORE",
-    "OpaqueStorageKit",
-    "StorageFactory",
-    "StorageKit",
-    "damage_file",
-    "new_name",
-    "open_files",
-    "patient",
-    "random_bytes",
-]
+mirror(__name__, "bleepstore_testing.kits.storage")

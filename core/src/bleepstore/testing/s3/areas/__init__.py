@@ -1,31 +1,10 @@
-"""The tests of the kit. Each module is an area of S3. Reports list them in this order."""
+"""The public name of ``bleepstore_testing.kits.s3.areas``."""
 
-AREAS = (
-    "buckets",
-    "objects",
-    "ranges",
-    "deletes",
-    "conditions",
-    "listing",
-    "copies",
-    "multipart",
-    "part_reads",
-    "checksums",
-    "tagging",
-    "versions",
-    "lifecycle",
-    "versioning",
-    "object_locks",
-    "acls",
-    "controls",
-    "policies",
-    "cors",
-    "notifications",
-    "identified_configurations",
-    "presigned",
-    "post_forms",
-    "virtual_hosts",
-    "unconfigured",
-    "errors",
-)
-"""Names of the modules in this package."""
+from typing import TYPE_CHECKING
+
+from bleepstore.old_names.forwarding import mirror
+
+if TYPE_CHECKING:
+    from bleepstore_testing.kits.s3.areas import *  # noqa: F403
+
+mirror(__name__, "bleepstore_testing.kits.s3.areas")

@@ -1,0 +1,178 @@
+"""Tests for any installed plugin: its imports, its hooks and its name.
+
+The author of a plugin writes a class and inherits all tests::
+
+    from bleepstore.testing.plugin_hygiene import PluginHygiene
+
+    class TestPlugin(PluginHygiene):
+        name = "shelf"
+
+The plugin must be installed in the environment of the tests. An editable installation works too.
+"""
+
+# ruff: noqa: D102 - the names of tests describe them
+from __future__ import annotations
+
+import logging
+import re
+import subprocess
+import sys
+import warnings
+from collections.abc import Iterable
+from typing import Any, ClassVar
+
+import pytest
+from bleepstore.app.built_in_names import is_built_in
+from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.plugin_imports import all_imports, core_imports
+from bleepstore.metadata import MetadataEngine
+from bleepstore.old_names.renamed_modules import VERSION_1
+from bleepstore.optional.own_packages import BUNDLED
+from bleepstore.plugin import PROJECT, Context, MetadataSpec, StorageSpec
+from bleepstore.settings import Settings
+from bleepstore.storage import StorageBackend
+from importlib_metadata import EntryPoint, entry_points, packages_distributions, requires
+
+from bleepstore_testing.kits.published import IMPORTABLE, may_import, module_of
+
+PUBLISHED = {*IMPORTABLE, *VERSION_1}
+"""The first parts of the modules that plugins may import, including old names of renamed modules."""
+
+_LAST_WITH_WARNING = (2, 6)
+"""The kits up to this version of the API passed many private modules, so such plugins only get a warning."""
+
+_IMPORT = """
+import importlib, sys
+import bleepstore.hookspecs
+before = set(sys.modules)
+importlib.import_module(sys.argv[1])
+print(*sorted(set(sys.modules) - before))
+"""
+
+
+class PluginHygiene:
+    """Tests that every plugin must pass before the server calls its hooks."""
+
+    name: ClassVar[str] = ""
+    """The name of the entry point."""
+
+    # --- override these if the defaults do not fit ------------------------------------------------
+
+    def sdk(self, point: EntryPoint) -> frozenset[str]:
+        """Top-level packages that only ``build`` may import. Default: all requirements of the plugin."""
+        assert point.dist is not None
+        required = {_project(line) for line in requires(point.dist.name) or ()}
+        return frozenset(
+            package
+            for package, owners in packages_distributions().items()
+            for owner in owners
+            if _project(owner) in required and not _project(owner).startswith(PROJECT)
+        )
+
+    def section(self, spec: StorageSpec | MetadataSpec) -> Any:
+        """The settings with which the tests call ``build``. Default: the default settings of the spec."""
+        return spec.section() if spec.section is not None else None
+
+    # --- the checks -------------------------------------------------------------------------------
+
+    @pytest.fixture
+    def point(self) -> EntryPoint:
+        """The plugin's entry point."""
+        assert self.name, f"set the name of the plugin in {type(self).__name__}, for example: name = 'shelf'"
+        found: list[EntryPoint] = [p for p in entry_points(group=PROJECT) if p.name == self.name]
+        assert len(found) == 1, f"{len(found)} entry points of the group {PROJECT} are named {self.name}"
+        return found[0]
+
+    @pytest.fixture
+    def plugins(self, point: EntryPoint) -> Plugins:
+        """Discover only this plugin, as the server would."""
+        return discover(found=[point])
+
+    def test_discovery_accepts_the_plugin(self, plugins: Plugins) -> None:
+        """The plugin can be imported, names the API version that it needs, and has no misspelt hooks."""
+        (installed,) = plugins.inventory
+        assert installed.active
+
+    def test_plugin_implements_at_least_one_hook(self, plugins: Plugins) -> None:
+        assert plugins.inventory[0].registers != ()
+
+    def test_hook_methods_are_marked_with_hookimpl(self, plugins: Plugins) -> None:
+        """A method that has the name of a hook but lacks ``hookimpl`` would never be called."""
+        plugin = plugins.manager.get_plugin(self.name)
+        looks = {name.removeprefix(f"{PROJECT}_") for name in dir(plugin) if name.startswith(f"{PROJECT}_")}
+        assert looks == set(plugins.inventory[0].registers)
+
+    def test_plugin_has_the_name_of_its_entry_point(self, plugins: Plugins) -> None:
+        """The attribute ``name`` is optional, because the name of the entry point counts."""
+        assert getattr(plugins.manager.get_plugin(self.name), "name", self.name) == self.name
+
+    @pytest.mark.filterwarnings("always:not published")  # also in a project whose warnings are errors
+    def test_plugin_imports_published_modules_only(self, point: EntryPoint) -> None:
+        """All other modules of the core can change without notice."""
+        if is_built_in(point.module):  # it requires the core in its own version
+            return
+        package = point.module.partition(".")[0]
+        private = [
+            f"{where} {PROJECT}.{_private_part(name)}"
+            for where, name in core_imports(package)
+            if not may_import(name)
+        ]
+        for where, name in all_imports(package):
+            imported_package = name.partition(".")[0]
+            if imported_package in BUNDLED:  # their published modules have names below `bleepstore`
+                private.append(f"{where} {imported_package}")
+        message = f"not published: {', '.join(dict.fromkeys(private))}"
+        if private and _is_earlier(point):
+            warnings.warn(f"{message}; a later release can break these imports", stacklevel=1)
+        else:
+            assert not private, message
+
+    def test_importing_the_plugin_imports_no_sdk(self, point: EntryPoint) -> None:
+        """A plugin that is installed but not selected must cost almost nothing."""
+        run = subprocess.run(  # noqa: S603 - our own interpreter and text
+            [sys.executable, "-c", _IMPORT, point.module], capture_output=True, text=True, check=True
+        )
+        imported = {module.partition(".")[0] for module in run.stdout.split()}
+        assert imported & self.sdk(point) == set()
+
+    def test_engines_are_built_from_the_default_section(self, plugins: Plugins) -> None:
+        """``build`` must not open or connect to anything. ``start`` does this."""
+        for spec in self.specs(plugins):
+            made = spec.build(self.context(self.section(spec)))
+            assert isinstance(made, StorageBackend if isinstance(spec, StorageSpec) else MetadataEngine)
+
+    def specs(self, plugins: Plugins) -> Iterable[StorageSpec | MetadataSpec]:
+        """All storage backends and metadata engines of the plugin."""
+        hook = plugins.manager.hook
+        for specs in (*hook.bleepstore_storage_backends(), *hook.bleepstore_metadata_engines()):
+            yield from specs
+
+    def context(self, section: Any) -> Context:
+        """A context for ``build`` without a running server."""
+        log = logging.getLogger(f"{PROJECT}.{self.name}")
+        return Context(settings=Settings(), section=section, log=log, clock=lambda: 0)
+
+
+def _private_part(name: str) -> str:
+    """The package if plugins may import none of its modules, or else the private module or name."""
+    package, module = name.partition(".")[0], module_of(name)
+    if package not in IMPORTABLE:
+        return package
+    return name if may_import(module) else module
+
+
+def _is_earlier(point: EntryPoint) -> bool:
+    was_imported = point.module in sys.modules
+    try:
+        return bool(point.load().requires_api <= _LAST_WITH_WARNING)
+    except Exception:  # another test reports a plugin that cannot be loaded
+        return False
+    finally:
+        if not was_imported:
+            sys.modules.pop(point.module, None)
+
+
+def _project(requirement: str) -> str:
+    """The normalized name of the distribution in a requirement."""
+    name = re.split(r"[^\w.-]", requirement)[0]
+    return name.lower().replace("_", "-").replace(".", "-")

@@ -1,0 +1,1 @@
+"""Storage backends that keep their data in memory, one for each layout."""
