@@ -17,10 +17,10 @@ from bleepstore.auth.policies.condition_keys import KEYS as CONDITION_KEYS
 from bleepstore.auth.policies.condition_operators import OPERATORS as CONDITION_OPERATORS
 from bleepstore.errors import CODES
 from bleepstore.exchange import Operation
-from bleepstore.iam.iam_errors import CODES as IAM_CODES
-from bleepstore.iam.query_service import ACTIONS
 from bleepstore.s3.unimplemented import UNCONFIGURED
 from bleepstore.sqlite.schema import DDL
+from bleepstore_iam.iam_errors import CODES as IAM_CODES
+from bleepstore_iam.query_service import ACTIONS
 from built_in_operations import ROWS
 
 SPECS = Path(__file__).parents[2] / "specs"

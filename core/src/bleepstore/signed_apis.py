@@ -17,13 +17,10 @@ from bleepstore.access import Decision
 from bleepstore.admin.api import AdminApi, admin_error
 from bleepstore.admin_calls import Json
 from bleepstore.auth.signatures.signers import find_signer
+from bleepstore.auth.users.iam_api import iam_api
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Operation, Reply
 from bleepstore.http.entrance import Service
-from bleepstore.iam.call_transaction import Transaction
-from bleepstore.iam.iam_errors import IamError
-from bleepstore.iam.query_service import MAX_ATTEMPTS
-from bleepstore.metadata import Reason, Refused
 from bleepstore.secret import Secret
 
 _T = TypeVar("_T")
@@ -73,7 +70,7 @@ class Iam:
     """
 
     def __init__(self, x: Exchange) -> None:
-        self._transaction = Transaction(x)
+        self._transaction = iam_api(x).begin(x)
         self._own_keys = False
         self._extra = ""
 
@@ -129,19 +126,17 @@ async def with_iam(x: Exchange, work: Callable[[Iam], Awaitable[_T]]) -> _T:
     """Call ``work``, and write the changes of its actions in one step. If it raises, nothing is changed.
 
     If another request has changed a user, group or policy that ``work`` read, ``work`` is called again.
-    Raises S3Error ConcurrentModification after ten attempts.
+    Raises S3Error ConcurrentModification after ten attempts, and NotImplemented without the plugin ``iam``.
     """
-    for _ in range(MAX_ATTEMPTS):
+
+    async def attempt() -> _T:
         iam = Iam(x)
         result = await work(iam)
-        try:
-            await iam._transaction.commit()
-        except Refused as refused:
-            if refused.reason is Reason.IAM_CHANGED:
-                continue
-            raise
+        await iam._transaction.commit()
         return result
-    raise IamError("ConcurrentModification")
+
+    committed: _T = await iam_api(x).retry_on_conflict(attempt)
+    return committed
 
 
 async def admin_call(x: Exchange, path: str, **query: str) -> Json:

@@ -11,7 +11,7 @@ from bleepstore.auth.users.built_in_policies import (
     rights_in,
     statements,
 )
-from bleepstore.iam.call import NAME
+from bleepstore.auth.users.iam_rules import NAME
 
 FOLDERS = [
     "raw/",

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.cli.user.new_keys import _chosen_secret
 from bleepstore.settings import ConfigError
+from bleepstore_iam.commands.new_keys import _chosen_secret
 
 AUTH = "auth:\n  access_key: team\n  secret_key: %s\n"
 IN_FILE = {"BLEEPSTORE_AUTH_ACCESS_KEY": "team", "BLEEPSTORE_AUTH_SECRET_KEY_FILE": "secret"}

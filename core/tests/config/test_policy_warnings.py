@@ -8,8 +8,8 @@ import yaml
 from bleepstore.auth.policies.actions import ACTIONS
 from bleepstore.auth.policies.policy_mistakes import policy_mistakes
 from bleepstore.auth.users.built_in_policies import MANAGED, RIGHTS, statements
-from bleepstore.cli.user.rights_option import limiting_policy
-from bleepstore.iam import query_service
+from bleepstore_iam import query_service
+from bleepstore_iam.commands.rights_option import limiting_policy
 
 from tests.support.repository import ROOT
 

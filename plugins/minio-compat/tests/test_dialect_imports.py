@@ -8,7 +8,7 @@ import sys
 from bleepstore_minio_compat.dialect.rules import MinioDialect
 
 def imported():
-    print(*(name in sys.modules for name in ("bleepstore.client", "bleepstore.iam", "cryptography")))
+    print(*(name in sys.modules for name in ("bleepstore.client", "bleepstore_iam", "cryptography")))
 
 dialect = MinioDialect()
 dialect.stored_key("/key")

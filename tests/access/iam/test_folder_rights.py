@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.access.iam.printed_keys import exported, pair_in
 from tests.support.iam_policies import allow, deny
+from tests.support.printed_keys import exported, pair_in
 from tests.support.query_calls import outcome
 from tests.support.warm_program import warm_program
 

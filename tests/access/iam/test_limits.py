@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import httpx
 import pytest
-from bleepstore.iam.query_service import ACTIONS
+from bleepstore_iam.query_service import ACTIONS
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials

@@ -8,7 +8,7 @@ from bleepstore.client import ClientError, Object, Page
 from bleepstore.client._similar_folders import MAX_LISTINGS
 from bleepstore.client.rights import MissingFolder, missing_folder
 
-from tests.access.iam.printed_keys import pair_in
+from tests.support.printed_keys import pair_in
 from tests.support.query_calls import outcome
 
 TYPED, OF_MAC = "Zo\u00eb/", "Zoe\u0308/"

@@ -7,8 +7,8 @@ from contextlib import closing
 import pytest
 from bleepstore.sqlite.stored_keys import source_keys
 
-from tests.access.iam.printed_keys import pair_in, sign_as
 from tests.support.accounts import FIRST, Account
+from tests.support.printed_keys import pair_in, sign_as
 from tests.support.query_calls import KeyPair, add_access_key, outcome
 from tests.support.server import ServerProcess
 from tests.support.status_client import call, problems, wait_for_problem, wait_until_mended

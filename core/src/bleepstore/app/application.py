@@ -45,6 +45,7 @@ from bleepstore.auth.regions import default_region
 from bleepstore.auth.users.account_ids import fill_account_ids
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.default_keys import DefaultKeyGuard
+from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import is_trial
@@ -355,6 +356,9 @@ class App:
         lenient = not record  # commands need no authorization
         authenticators = self._hooks.all("authenticators", Authenticator, lenient=lenient, context=context)
         self._shared.update({type(registry): registry for registry in self._hooks.registries(context)})
+        iam_api = self._hooks.iam_api()
+        if iam_api is not None:
+            self._shared[IamApi] = iam_api
         return Services(
             settings=settings,
             accounts=accounts,

@@ -20,6 +20,7 @@ from bleepstore.app.earlier_plugins import (
 )
 from bleepstore.app.hook_results import WrongContribution, call, contributions
 from bleepstore.app.plugin_manager import Manager, Replacement, implementations
+from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.events import EventSink
 from bleepstore.exchange import Operation, Services
 from bleepstore.monitoring.metric_registry import MetricRegistry
@@ -197,6 +198,13 @@ class Hooks:
                 {name: self._manager.written_for(name) for name in self._third_parties("metrics")},
             ),
         )
+
+    def iam_api(self) -> IamApi | None:
+        """The plugin cannot register it in its start hook, because commands need it and do not call that."""
+        if "iam" not in self._manager.built_ins:
+            return None
+        plugin = self._manager.get_plugin("iam")
+        return getattr(plugin, "api", None)  # the stand-in for a disabled plugin has none
 
     def _admin_calls(self, context: Context) -> ChosenCalls:
         from bleepstore.admin_calls import CallSpec

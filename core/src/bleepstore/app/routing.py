@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 from bleepstore.access import Scope
 from bleepstore.admin.minio_paths import MINIO_PATHS, has_minio_bucket, is_from_admin_client
+from bleepstore.auth.users.iam_api import answer_iam
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AddressResolver, Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.http.address import MAX_HOST_LENGTH, WEBSITE_DOMAIN, Addressing, hostname
-from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.optional.parts import PARTS
 from bleepstore.s3.endpoints import WebsiteApi
 from bleepstore.s3.entry import OWN_PATH
@@ -182,10 +182,7 @@ class Routing:
         return S3Control(self._wrappers).answer(x)
 
     def _iam_and_sts(self, x: Exchange) -> Awaitable[Reply]:
-        from bleepstore.iam.query_service import answer
-
-        intercept = RehearsalHooks.of(self._services).intercept
-        return self._s3(x, partial(answer, operations=self._operations.rows, intercept=intercept))
+        return self._s3(x, answer_iam)
 
 
 async def _has_account_id(x: Exchange) -> bool:

@@ -31,12 +31,11 @@ from bleepstore.auth.users.iam_records import (
     key_document,
     use_document,
 )
+from bleepstore.auth.users.iam_rules import MAX_VERSIONS, new_id, record_needs_key_level
 from bleepstore.auth.users.key_file import KeyFileUnusable
 from bleepstore.auth.users.stored_users import APPLIED, StoredUsers
 from bleepstore.config.user_checks import expiry_of, grants_of
 from bleepstore.exchange import Services
-from bleepstore.iam.call import new_id, record_needs_key_level
-from bleepstore.iam.policy_versions import MAX_VERSIONS
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT

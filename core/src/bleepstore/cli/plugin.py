@@ -29,13 +29,6 @@ COMMANDS = {
         ("sql", "query a CSV, JSON or Parquet object with SQL", "bleepstore.cli.sql_command"),
         ("presign", "create a presigned URL", "bleepstore.cli.presign_command"),
     ),
-    "Users and encryption": (
-        (
-            "user",
-            "manage users of a running server and their keys, or get temporary keys",
-            "bleepstore.cli.user",
-        ),
-    ),
     "Tools": (
         ("plugins", "list the installed plugins", "bleepstore.cli.plugins"),
         ("completion", "print the completion script of a shell", "bleepstore.cli.completion"),

@@ -10,13 +10,13 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from bleepstore.auth.policies.user_policy import check_user_policy
+from bleepstore.auth.users import iam_rules
 from bleepstore.auth.users.built_in_policies import MANAGED, MANAGED_ARN, RIGHTS, call_to_grant
 from bleepstore.auth.users.chosen_keys import check_access_key, check_secret_key
+from bleepstore.auth.users.iam_rules import NAME
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.setting_values import nearest
 from bleepstore.errors import S3Error
-from bleepstore.iam import access_keys, attachments, inline_policies, managed_policies
-from bleepstore.iam.call import NAME
 from bleepstore.settings import AccessKeySettings, ConfigError, GroupSettings, IamUserSettings, Settings
 
 INLINE_POLICY = "configuration"
@@ -47,7 +47,7 @@ def check_users(settings: Settings, where: Callable[..., str]) -> None:
         for name, document in settings.policies.items():
             if MANAGED_ARN + name in MANAGED:
                 raise _Invalid(("policies", name), "a built-in policy has this name; choose another one")
-            _check_policy(document, ("policies", name), managed_policies.MAX_DOCUMENT)
+            _check_policy(document, ("policies", name), iam_rules.MAX_MANAGED_POLICY)
         for name, group in settings.groups.items():
             _check_rights(group, ("groups", name), settings)
         for n, user in enumerate(settings.users):
@@ -142,10 +142,10 @@ def _check_keys(settings: Settings) -> None:
     taken[settings.auth.access_key] = "the first account"
     for n, user in enumerate(settings.users):
         entry = ("users", f"[{n}]")
-        if len(user.key_pairs) > access_keys.MAX_ADDED_KEYS:
-            raise _Invalid((*entry, "keys"), f"a user can have at most {access_keys.MAX_ADDED_KEYS} keys")
-        if sum(len(key.policy or "") for key in user.keys) > access_keys.MAX_KEY_POLICIES:
-            text = f"their policies together may have at most {access_keys.MAX_KEY_POLICIES} characters"
+        if len(user.key_pairs) > iam_rules.MAX_ADDED_KEYS:
+            raise _Invalid((*entry, "keys"), f"a user can have at most {iam_rules.MAX_ADDED_KEYS} keys")
+        if sum(len(key.policy or "") for key in user.keys) > iam_rules.MAX_KEY_POLICIES:
+            text = f"their policies together may have at most {iam_rules.MAX_KEY_POLICIES} characters"
             raise _Invalid((*entry, "keys"), text)
         for m, key in enumerate(user.key_pairs):
             at = (*entry, "keys", f"[{m - 1}]") if m else entry
@@ -164,7 +164,7 @@ def _check_key(key: AccessKeySettings, at: KeyPath) -> None:
     except ValueError:
         raise _Invalid((*at, "expires"), "expected a time such as 2030-01-31T12:00:00Z") from None
     if key.policy:
-        _check_policy(key.policy, (*at, "policy"), managed_policies.MAX_DOCUMENT)
+        _check_policy(key.policy, (*at, "policy"), iam_rules.MAX_MANAGED_POLICY)
 
 
 def _check_policy(document: str, at: KeyPath, limit: int) -> None:
@@ -176,16 +176,16 @@ def _check_policy(document: str, at: KeyPath, limit: int) -> None:
 
 def _check_rights(holder: IamUserSettings | GroupSettings, at: KeyPath, settings: Settings) -> None:
     if holder.policy:
-        _check_policy(holder.policy, (*at, "policy"), inline_policies.MAX_DOCUMENT)
+        _check_policy(holder.policy, (*at, "policy"), iam_rules.MAX_INLINE_POLICIES)
     try:
         grants = grants_of(holder, settings.policies)
     except _Invalid as error:
         raise _Invalid((*at, *error.at), str(error)) from None
-    if sum(map(len, grants.inline.values())) > inline_policies.MAX_DOCUMENT:
+    if sum(map(len, grants.inline.values())) > iam_rules.MAX_INLINE_POLICIES:
         text = (
-            f"the policies for `rights` and `policy` together exceed {inline_policies.MAX_DOCUMENT} "
+            f"the policies for `rights` and `policy` together exceed {iam_rules.MAX_INLINE_POLICIES} "
             "characters; move some of them to a group"
         )
         raise _Invalid(at, text)
-    if len(set(grants.managed)) > attachments.MAX_ATTACHED:
-        raise _Invalid((*at, "rights"), f"expected at most {attachments.MAX_ATTACHED} managed policies")
+    if len(set(grants.managed)) > iam_rules.MAX_ATTACHED:
+        raise _Invalid((*at, "rights"), f"expected at most {iam_rules.MAX_ATTACHED} managed policies")

@@ -9,9 +9,9 @@ from bleepstore.auth.policies.user_policy import required_policies
 from bleepstore.auth.users.sessions import find_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
-from bleepstore.iam import query_service, sts
-from bleepstore.iam.call import Call
-from bleepstore.iam.iam_errors import error_document, iam_error
+from bleepstore_iam import query_service, sts
+from bleepstore_iam.call import Call
+from bleepstore_iam.iam_errors import error_document, iam_error
 
 from tests.protocol.hostile.exchanges import ACCOUNTS, KEYS, NOW, exchange, run
 from tests.protocol.hostile.targets import bucket_policy

@@ -21,8 +21,8 @@ def recorded_operations(services: Services, names: Collection[str]) -> set[str]:
     known = s3_operations(services)
     if not all(name in known for name in names):
         # Most tests do not use these services, which take long to import.
-        from bleepstore.iam.query_service import ACTIONS
         from bleepstore.s3.control import control_rows
+        from bleepstore_iam.query_service import ACTIONS
 
         known |= {name: name for actions in ACTIONS.values() for name in actions}
         known |= {row.operation.name: row.operation.name for row in control_rows(services)}

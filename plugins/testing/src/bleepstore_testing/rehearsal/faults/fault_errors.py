@@ -10,7 +10,7 @@ from bleepstore.auth.refused_attempts import BAD_CREDENTIALS
 from bleepstore.auth.regions import default_region
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange
-from bleepstore.iam.iam_errors import IamError
+from bleepstore_iam.iam_errors import IamError
 
 from bleepstore_testing.rehearsal.client_requests import INJECTED
 from bleepstore_testing.rehearsal.faults.fault import Fault

@@ -74,7 +74,7 @@ def _operations(value: object, services: Services) -> list[Operation]:
 
 
 def _of_iam(name: str) -> Operation:
-    from bleepstore.iam.query_service import ACTIONS, operation_of  # most tests do not use IAM or STS
+    from bleepstore_iam.query_service import ACTIONS, operation_of  # most tests do not use IAM or STS
 
     for service, actions in ACTIONS.items():
         if name in actions:

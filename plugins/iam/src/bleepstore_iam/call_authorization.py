@@ -1,0 +1,189 @@
+"""Authorizes calls of STS and IAM. IAM is for the first account, and for its users by their policies.
+
+Authority: https://docs.aws.amazon.com/service-authorization/latest/reference/list_awsidentityandaccessmanagementiam.html
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import product
+
+from bleepstore.access import Decision
+from bleepstore.auth.policies.decision import RefusedAccess, decide_by_policies
+from bleepstore.auth.policy_terms import RESOURCE_TAG, request_tag_facts
+from bleepstore.auth.refusal_reasons import caller_name, keep_evidence
+from bleepstore.auth.users.iam_records import GroupRecord, Named, PolicyRecord, UserRecord, attached_arn
+from bleepstore.exchange import Access
+from bleepstore.turns import in_turns
+
+from bleepstore_iam import (
+    account_details,
+    credential_report,
+    managed_policies,
+    policy_versions,
+    simulation,
+    unsupported_actions,
+)
+from bleepstore_iam.call import Call
+from bleepstore_iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
+from bleepstore_iam.iam_errors import IamError
+from bleepstore_iam.iam_tags import MAX_TAGS, requested_tags
+from bleepstore_iam.purged_parts import PURGES, removals
+
+ON_CALLER = frozenset(
+    {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
+    | {"CreateAccessKey", "AddAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey"}
+    | {"ChangeAccessKey"}
+)
+"""Actions on the calling user, if the call names no user."""
+ON_POLICY = frozenset(
+    {*policy_versions.ACTIONS, *managed_policies.ACTIONS, "ListEntitiesForPolicy"}
+    - {"CreatePolicy", "ListPolicies"}
+)
+"""Actions on the managed policy that the parameter ``PolicyArn`` names."""
+ON_ACCOUNT = frozenset(
+    {"ListUsers", "ListGroups", "ListPolicies", "GetAccessKeyLastUsed", "GetAccountPasswordPolicy"}
+    | {"CreateRole", *unsupported_actions.ROLE_ACTIONS, *unsupported_actions.ACCOUNT_LISTS}
+    | {*simulation.ACTIONS, *account_details.ACTIONS, *credential_report.ACTIONS}
+)
+"""Actions that are not about a single user, group or policy."""
+MAX_ARN = 2048
+_COMPARED = frozenset({"PolicyArn", "PermissionsBoundary", "NewPath", "NewUserName", "NewGroupName"})
+"""Parameters that become a resource or the value of a condition key before the action checks them."""
+BOUNDARY, POLICY = "iam:permissionsboundary", "iam:policyarn"
+"""Condition keys: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html"""
+
+
+async def authorize(call: Call) -> None:
+    """Raises IamError AccessDenied, MissingAuthenticationToken."""
+    identity, operation = call.x.identity, call.x.operation
+    if identity.account is None:
+        raise IamError("MissingAuthenticationToken")
+    if identity.user is not None:
+        assert call.x.services.users is not None
+        call.x.services.users.note_use(identity.access_key, operation.service, call.x.now)
+    if operation.service == "sts":
+        await _authorize_sts(call)
+        return
+    if not identity.account.is_administrator:
+        raise IamError("AccessDenied", "Only the first account (auth.access_key) and its users can call IAM.")
+    if identity.user is None and not identity.is_restricted:
+        return
+    tags = requested_tags(call)
+    _check_lengths(call, tags)
+    resources, facts = await _subject(call)
+    actions = (operation.permission.action, ALSO_NEEDS.get(operation.name, ""))
+    if reason := fixed_refusal(identity, actions[0]):
+        raise _denied(call, actions[0], resources[0], reason, shown=True)
+    facts |= request_tag_facts(tags, RESOURCE_TAG)
+    similar = ALSO_DENIED_BY.get(operation.name, ())
+    for action, resource in product((*filter(None, actions), *similar), resources):
+        permission = replace(operation.permission, action=action)
+        access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
+        decision = await decide_by_policies(access, resource)
+        if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
+            raise _denied(call, action, resource, access.rule, facts)
+    if operation.name in PURGES:
+        await _authorize_removals(call, facts)
+
+
+def _check_lengths(call: Call, tags: dict[str, str | None]) -> None:
+    """Refuse long values before the caller's own policies are compared with them. Raises IamError."""
+    if len(tags) > MAX_TAGS:
+        raise IamError("LimitExceeded", f"Cannot exceed quota for Tags: {MAX_TAGS}")
+    for name, value in call.parameters.items():
+        if len(value) > MAX_ARN and (name in _COMPARED or name.startswith(("Tags.", "TagKeys."))):
+            raise IamError("ValidationError", f"{name[:128]} may have at most {MAX_ARN} characters.")
+
+
+async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
+    """They need no allow. An explicit deny of one refuses the call."""
+    x = call.x
+    async for action, resource, policy in in_turns(await removals(call)):
+        permission = replace(x.operation.permission, action=action)
+        known = {} if action == "iam:RemoveUserFromGroup" else {**facts, POLICY: policy}
+        access = Access(identity=x.identity, permission=permission, exchange=x, facts=known)
+        if await decide_by_policies(access, resource) is Decision.DENY:
+            raise _denied(call, action, resource, access.rule, known)
+
+
+async def _authorize_sts(call: Call) -> None:
+    """A session adds no rights, so it needs no allow. An explicit deny refuses it."""
+    x = call.x
+    if x.operation.name == "GetCallerIdentity":
+        return
+    action = x.operation.permission.action
+    resource = (x.operation.name == "AssumeRole" and call.parameters.get("RoleArn", "")[:MAX_ARN]) or "*"
+    if reason := fixed_refusal(x.identity, action):
+        raise _denied(call, action, resource, reason, shown=True)
+    access = Access(identity=x.identity, permission=x.operation.permission, exchange=x)
+    if await decide_by_policies(access, resource) is Decision.DENY:
+        raise _denied(call, action, resource, access.rule)
+
+
+def _denied(
+    call: Call,
+    action: str,
+    resource: str,
+    reason: str,
+    facts: dict[str, str | None] | None = None,
+    *,
+    shown: bool = False,
+) -> IamError:
+    """The log has the ``reason``. ``shown``: the client gets it too."""
+    text = (
+        f"User: {caller_name(call.x.identity)} is not authorized to perform: {action} on resource: {resource}"
+    )
+    error = IamError("AccessDenied", f"{text}, because {reason}" if shown else text)
+    error.add_note(reason)
+    permission = replace(call.x.operation.permission, action=action)
+    is_pattern = call.x.operation.name in ON_ACCOUNT or (action.startswith("sts:") and resource == "*")
+    keep_evidence(call.x, RefusedAccess(permission, reason, resource, facts, is_pattern=is_pattern))
+    return error
+
+
+async def _subject(call: Call) -> tuple[list[str], dict[str, str | None]]:
+    """The resources of a call, and the values of condition keys.
+
+    The resources are the ARN of a user, a group or a managed policy, and its new ARN if the call renames it.
+    Only the action decides which parameter names the resource. Otherwise a caller who may change one user
+    could name this user in a parameter that the action ignores, and change another user.
+    """
+    number, name = call.account.number, call.x.operation.name
+    everything = f"arn:aws:iam::{number}:*"
+    if name in ON_ACCOUNT:
+        return [everything], {}
+    if name in ON_POLICY:
+        return [call.parameters.get("PolicyArn", everything)], {}
+    is_of_group = "Group" in name and name != "ListGroupsForUser"
+    kind: type[Named] = GroupRecord if is_of_group else UserRecord
+    if name == "CreatePolicy":
+        kind = PolicyRecord
+    parameter = f"{kind.kind.title()}Name"
+    if parameter not in call.parameters:
+        return [call.user.arn if call.user is not None and name in ON_CALLER else everything], {}
+    entity = call.parameter(parameter)
+    # Use the name as it is stored: ARNs are case-sensitive, but names are not.
+    found = None if name == "CreatePolicy" else await call.find(kind, entity)
+    arn = f"arn:aws:iam::{number}:{kind.kind}"
+    path, stored = (call.path, entity) if found is None else (found.path, found.name)
+    resources = [f"{arn}{path}{stored}"]
+    if name.startswith("Update") and name != "UpdateAccessKey":
+        path = call.parameters.get("NewPath", path)
+        resources.append(f"{arn}{path}{call.parameters.get(f'New{parameter}', stored)}")
+    return resources, _facts(call, found)
+
+
+def _facts(call: Call, found: Named | None) -> dict[str, str | None]:
+    """The managed policy that a call attaches or detaches, and the user's permissions boundary.
+
+    If the call sets a boundary, it is the new one.
+    """
+    facts: dict[str, str | None] = {}
+    if call.x.operation.name.startswith(("Attach", "Detach")):
+        facts[POLICY] = call.parameters.get("PolicyArn")
+    if call.x.operation.name in ("CreateUser", "PutUserPermissionsBoundary"):
+        facts[BOUNDARY] = call.parameters.get("PermissionsBoundary")
+    elif isinstance(found, UserRecord) and found.boundary:
+        facts[BOUNDARY] = attached_arn(found.boundary)
+    return facts

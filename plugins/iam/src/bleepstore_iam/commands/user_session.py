@@ -1,0 +1,108 @@
+"""``bleepstore user session``: prints temporary keys, from AssumeRole."""
+
+from __future__ import annotations
+
+import json
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
+from typing import Any
+
+from bleepstore.auth.users.built_in_policies import document
+from bleepstore.client.blocking import BlockingClient, Refusal, text
+from bleepstore.secret import Secret
+from bleepstore.settings import Duration
+from bleepstore.terminal import CommandFailed, format_time, print_error
+
+from bleepstore_iam.commands.place_notes import note_places
+from bleepstore_iam.commands.printed_keys import Keys, print_keys
+from bleepstore_iam.commands.rights_option import add_limit_options, limiting_policy, managed_arn
+
+SHORTEST, LONGEST = Duration.parse("15m"), Duration.parse("7d")
+_OWN_SESSION = "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user"
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.description = (
+        "Print temporary keys for a shell. The session belongs to the key that signs the command, by default "
+        f"that of the first account. For a session of a user, {_OWN_SESSION}."
+    )
+    parser.add_argument("user", nargs="?", help=SUPPRESS)
+    add_limit_options(parser, "session", "; or the name or ARN of a managed policy")
+    help_ = f"how long the keys are valid, {SHORTEST} to {LONGEST} (default: 1h)"
+    parser.add_argument(
+        "--for", dest="duration", type=_duration, default="1h", metavar="DURATION", help=help_
+    )
+    parser.add_argument("--name", default="shell", help="name of the session in logs (default: shell)")
+    parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def _duration(value: str) -> Duration:
+    try:
+        duration = Duration.parse(value)
+    except ValueError:
+        raise ArgumentTypeError(f"{value!r} is not a duration, such as 30m, 2h or 7d") from None
+    if not SHORTEST <= duration <= LONGEST:
+        raise ArgumentTypeError(f"a session lasts {SHORTEST} to {LONGEST}")
+    return duration
+
+
+def run(server: BlockingClient, options: Namespace) -> None:
+    if options.user is not None:
+        raise CommandFailed(
+            f"a session belongs to the key that requests it, so the command takes no user: for a session of "
+            f"{options.user}, {_OWN_SESSION}, or create a key with `bleepstore user key NAME --expires 2h`"
+        )
+    parameters = {"RoleSessionName": options.name, "DurationSeconds": str(options.duration // 1000)}
+    parameters |= _policies(server, options)
+    caller = text(server.sts("GetCallerIdentity"), "{*}Arn")
+    try:
+        reply = server.sts("AssumeRole", **parameters)
+    except Refusal as refusal:
+        if refusal.code in ("InvalidAction", "NotImplemented"):
+            raise CommandFailed(f"{server.endpoint} has no temporary credentials: upgrade it") from refusal
+        raise
+    keys = Keys(
+        name=options.name,
+        access_key=text(reply, ".//{*}AccessKeyId"),
+        secret_key=Secret(text(reply, ".//{*}SecretAccessKey")),
+        expires=text(reply, ".//{*}Expiration"),
+        token=Secret(text(reply, ".//{*}SessionToken")),
+    )
+    print_keys(keys, server, as_json=options.json)
+    if not options.json:
+        owner = (
+            f"user {caller.rpartition('/')[2]}" if "/" in caller else f"account {server.client.access_key}"
+        )
+        rights = "limited" if options.rights or options.policy else "all its"
+        print_error(f"the session of {owner} has {rights} rights, and ends at {format_time(keys.expires)}")
+    note_places(server, options, ["session", f"--for={options.duration}", f"--name={options.name}"])
+
+
+def _policies(server: BlockingClient, options: Namespace) -> dict[str, str]:
+    """The parameters of AssumeRole for ``--rights`` and ``--policy``."""
+    arns = {rights: managed_arn(server, rights) for rights in options.rights}
+    parameters = {
+        f"PolicyArns.member.{number}.arn": arn for number, arn in enumerate(filter(None, arns.values()), 1)
+    }
+    policy = limiting_policy([rights for rights, arn in arns.items() if arn is None], options.policy)
+    if policy is not None:
+        parameters["Policy"] = _shortened(policy) if options.rights else policy
+    return parameters
+
+
+def _shortened(policy: str) -> str:
+    """A policy of ``--rights`` with fewer statements, because a session policy may only have 2 KB.
+
+    Statements that differ only in their resources, or only in ``s3:prefix``, become one.
+    """
+    merged: dict[str, dict[str, Any]] = {}
+    for statement in json.loads(policy)["Statement"]:
+        tests = [test for test in statement.get("Condition", {}).values() if "s3:prefix" in test]
+        holder, name = (tests[0], "s3:prefix") if tests else (statement, "Resource")
+        values, holder[name] = holder[name], []
+        kept = merged.setdefault(json.dumps(statement), {"statement": statement, "values": holder[name]})
+        kept["values"] += [
+            value
+            for value in ([values] if isinstance(values, str) else values)
+            if value not in kept["values"]
+        ]
+    return document(*(kept["statement"] for kept in merged.values()))
