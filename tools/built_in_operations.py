@@ -9,7 +9,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 import bleepstore_features
-from bleepstore.admin.plugin import plugin as admin_plugin
+from bleepstore_admin.plugin import plugin as admin_plugin
 from bleepstore.admin_calls import CallSpec
 from bleepstore.s3 import table
 from bleepstore.s3.bucket.configuration import Configuration

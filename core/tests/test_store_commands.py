@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from bleepstore.cli import launcher
 from bleepstore.cli import options as store_options
-from bleepstore.cli.admin import status_command, store_server
 from bleepstore.cli.main import main, parser_of
 from bleepstore.config.data_directory import database_path
 from bleepstore.terminal import CommandFailed
+from bleepstore_admin.commands import status_command, store_server
 
 from tests.support.runs.chance import rounds
 

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 TOPIC = "secret-topic-4711"
 FAST = """
-from bleepstore.alerts import sender
+from bleepstore_admin.alerts import sender
 from bleepstore.monitoring import failing_work, problem_monitor
 sender.POLL_INTERVAL, sender.RETRY_DELAYS, sender.TAKEOVER = 0.05, (0.05, 0.2), 8
 problem_monitor.INTERVAL = problem_monitor.POLL_INTERVAL = 0.2

@@ -43,7 +43,7 @@ IMPORTED = (
     *(
         "bleepstore.admin_calls",
         "bleepstore.auth.policies.acl_authorizer",
-        "bleepstore.monitoring.access_log",
+        "bleepstore_admin.request_log.access_log",
     ),
     *("bleepstore_features.lifecycle.task", "bleepstore.sqlite.snapshot", "bleepstore_backend_local.backend"),
     *("aiosqlite", "encodings.idna", "uvloop", "yaml"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from bleepstore.auth.iam_rules import NAME
 from bleepstore.auth.users.built_in_policies import (
     RIGHTS,
     call_to_grant,
@@ -11,7 +12,6 @@ from bleepstore.auth.users.built_in_policies import (
     rights_in,
     statements,
 )
-from bleepstore.auth.users.iam_rules import NAME
 
 FOLDERS = [
     "raw/",

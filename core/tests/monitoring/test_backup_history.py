@@ -7,8 +7,8 @@ import pytest
 from bleepstore.backups.recorded_runs import recorded_runs, recording
 from bleepstore.monitoring import backup_history
 from bleepstore.monitoring.backup_history import HOUR, BackupHistory, with_backup_problems
-from bleepstore.monitoring.protection import protection_of
 from bleepstore.problems import BackupRun, NodeStatus
+from bleepstore_admin.protection import protection_of
 
 DAY = 24 * HOUR
 NOW = backup_history.now()

@@ -35,7 +35,7 @@ def script(name: str) -> ModuleType:
 
 @pytest.fixture(scope="module")
 def text() -> str:
-    return files("bleepstore.admin").joinpath("s3-api.openapi.yaml").read_text(encoding="utf-8")
+    return files("bleepstore_admin").joinpath("s3-api.openapi.yaml").read_text(encoding="utf-8")
 
 
 @pytest.fixture(scope="module")

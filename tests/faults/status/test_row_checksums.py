@@ -7,8 +7,8 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.cli.admin.protection_lines import protection_rows
 from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore_admin.commands.protection_lines import protection_rows
 from botocore.exceptions import ClientError
 
 from tests.support.commands import run_command

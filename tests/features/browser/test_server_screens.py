@@ -23,7 +23,7 @@ SCREENS = {
 }
 EARLIER_REQUESTS = """
 import random
-from bleepstore.admin import history_calls
+from bleepstore_admin.calls import history_calls
 
 async def handler(call, real=history_calls.get_request_history):
     reply, chance = await real(call), random.Random(1)
@@ -37,8 +37,9 @@ object.__setattr__(history_calls.CALLS[0], "handler", handler)
 """
 """A server that has just started has a single bar."""
 SEVERAL_DISKS = """
-from bleepstore.admin import server_calls, status_calls
-from bleepstore.admin.disk_documents import disk_document
+from bleepstore_admin.calls import server_calls
+from bleepstore_admin.calls import status_calls
+from bleepstore_admin.calls.disk_documents import disk_document
 from bleepstore.storage import DiskStatus
 
 async def disks(services):

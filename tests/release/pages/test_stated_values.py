@@ -44,19 +44,17 @@ FIXED_LIMITS = {
     "seconds for which a fault delays a request": (
         "bleepstore_testing.rehearsal.faults.fault_members.MAX_DELAY"
     ),
-    "access keys of a user": "bleepstore.auth.users.iam_rules.MAX_ADDED_KEYS",
+    "access keys of a user": "bleepstore.auth.iam_rules.MAX_ADDED_KEYS",
     "the same for AWS's CreateAccessKey": "bleepstore_iam.access_keys.MAX_ACCESS_KEYS",
     "characters of a session policy, without white space": "bleepstore_iam.sts.MAX_POLICY",
     "characters of a session token": "bleepstore.auth.users.session_tokens.MAX_TOKEN_LENGTH",
-    "managed policies attached to a user or group": "bleepstore.auth.users.iam_rules.MAX_ATTACHED",
-    "characters of a managed policy, without white space": (
-        "bleepstore.auth.users.iam_rules.MAX_MANAGED_POLICY"
+    "managed policies attached to a user or group": "bleepstore.auth.iam_rules.MAX_ATTACHED",
+    "characters of a managed policy, without white space": ("bleepstore.auth.iam_rules.MAX_MANAGED_POLICY"),
+    "versions of a managed policy": "bleepstore.auth.iam_rules.MAX_VERSIONS",
+    "folders of a user's policies that the console lists": (
+        "bleepstore_admin.calls.own_folder_calls.MAX_FOLDERS"
     ),
-    "versions of a managed policy": "bleepstore.auth.users.iam_rules.MAX_VERSIONS",
-    "folders of a user's policies that the console lists": "bleepstore.admin.own_folder_calls.MAX_FOLDERS",
-    "characters of all inline policies of a user or group": (
-        "bleepstore.auth.users.iam_rules.MAX_INLINE_POLICIES"
-    ),
+    "characters of all inline policies of a user or group": ("bleepstore.auth.iam_rules.MAX_INLINE_POLICIES"),
     "batch jobs of an account that have not ended": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
     "steps in which a server for tests ages a bucket": "bleepstore_testing.rehearsal.age_call.MAX_STEPS",
     "days of a restored copy, on a server for tests": (

@@ -33,14 +33,14 @@ from bleepstore.config.tree import SettingsTree
 from bleepstore.exchange import Authorizer, Decision, Operation, Reply
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.metrics import MetricFamily
-from bleepstore.monitoring import metric_versions
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
-from bleepstore.monitoring.prometheus import HISTOGRAM
 from bleepstore.plugin import BackgroundTask, CommandSpec, ListingSpec, ProblemCheck, SectionSpec, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.s3.foreign_names import KNOWN_PARAMETERS, PARAMETERS
 from bleepstore.s3.router import OperationTable, row
 from bleepstore.settings import MetadataSettings, Settings
+from bleepstore_admin.metrics import metric_versions
+from bleepstore_admin.metrics.prometheus import HISTOGRAM
 from prometheus_client.parser import text_string_to_metric_families
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route
@@ -320,7 +320,7 @@ async def test_plugin_keeps_its_problems(install, tmp_path, monkeypatch):
     async def check(text, _):
         return [Problem(kind="clock-jumped", severity="warning", text=text, remedy="Wait.")]
 
-    monkeypatch.setattr("bleepstore.monitoring.plugin._failing_sources", partial(check, "built in"))
+    monkeypatch.setattr("bleepstore_admin.monitoring_plugin._failing_sources", partial(check, "built in"))
     plugins = install(RELEASE_0_5, problems=[ProblemCheck(name="metrics", run=partial(check, "shop"))])
     async with serving(plugins, tmp_path) as (_, services):
         (node,) = await services.shared[ProblemMonitor].current()

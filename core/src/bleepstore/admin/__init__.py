@@ -1,1 +1,1 @@
-"""Routes below /_bleepstore/, which are not part of S3: health, schemas and the admin API."""
+"""The health checks, and the entry of the admin API, which authorizes and runs the calls of plugins."""

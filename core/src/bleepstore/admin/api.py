@@ -36,6 +36,7 @@ from bleepstore.metadata import (
     MetadataUnavailable,
     Refused,
 )
+from bleepstore.optional.bundled_parts import RemovedParts
 from bleepstore.optional.parts import FEATURES
 from bleepstore.storage import StorageFault
 from bleepstore.user_input.strict_json import read_json
@@ -93,6 +94,7 @@ class AdminApi(Service):
         async def handler(x: Exchange) -> Reply:
             if not rows_for_path and x.identity.account is not None:
                 _refuse_missing_feature(segments)
+                _refuse_removed_parts(self._services)
             bucket = await self._authorize(x, path, row)
             if row is None:
                 raise _not_found([one.method for one, _ in rows_for_path])
@@ -190,6 +192,15 @@ def _refuse_missing_feature(segments: Sequence[str]) -> None:
         for path in (path.split("/") for path in part.admin_paths):
             if len(path) == len(segments) and all(a in ("*", b) for a, b in zip(path, segments, strict=True)):
                 raise AdminError("NotImplemented", part.needed_by("This call"))
+
+
+def _refuse_removed_parts(services: Services) -> None:
+    """Raises AdminError NotImplemented if a path without a call could belong to a removed plugin."""
+    removed = services.shared.get(RemovedParts) or ()
+    names = ", ".join(part.name for part in removed if part.has_admin_calls)
+    if names:
+        message = f"This call is unknown, or needs a plugin that is not installed on this server: {names}."
+        raise AdminError("NotImplemented", message)
 
 
 def _not_found(methods: list[str]) -> AdminError:

@@ -16,3 +16,9 @@ class CallRegistry(NamedTuple):
     shared_actions: Callable[[], frozenset[str]]
     """The actions of built-in calls that a third party uses too, in lower case."""
     has_foreign_calls: bool
+
+
+class FirstCalls(NamedTuple):
+    """In ``Services.shared``: calls that monitors repeat, and that should not import all other calls."""
+
+    load: Callable[[], Sequence[CallSpec]]

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import cached_property
 from urllib.parse import parse_qsl
 
-from bleepstore.admin.call_registry import CallRegistry
+from bleepstore.admin.call_registry import CallRegistry, FirstCalls
 from bleepstore.admin.readiness import Readiness
 from bleepstore.errors import RETRY_AFTER
 from bleepstore.exchange import AsgiApplication, Services
@@ -25,7 +25,7 @@ Health = tuple[int, dict[str, str]]
 
 
 class Endpoints:
-    """The plugin ``admin`` puts the endpoints of its server into ``Services.shared``."""
+    """The plugin ``endpoints`` puts the endpoints of its server into ``Services.shared``."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -103,8 +103,10 @@ class LazyAdminApi:
 
     @cached_property
     def _api(self) -> AsgiApplication:
-        from bleepstore.admin import status_calls
         from bleepstore.admin.api import AdminApi
 
         may_be_replaced = self._services.shared[CallRegistry].has_foreign_calls
-        return AdminApi(self._services, () if may_be_replaced else status_calls.CALLS)
+        first_calls = self._services.shared.get(FirstCalls)
+        if first_calls is None or may_be_replaced:
+            return AdminApi(self._services)
+        return AdminApi(self._services, first_calls.load())

@@ -64,7 +64,6 @@ from bleepstore.metadata import (
     MetadataFull,
     MetadataUnavailable,
 )
-from bleepstore.monitoring.alert_settings import configured_alerts
 from bleepstore.monitoring.clock_guard import guard_clock, record_jump
 from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
@@ -72,6 +71,7 @@ from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.store import ObjectStore
 from bleepstore.objects.store_factory import make_store, wrap_storage
+from bleepstore.optional.bundled_parts import RemovedParts
 from bleepstore.plugin import (
     BackgroundTask,
     ConsoleSpec,
@@ -141,6 +141,7 @@ class App:
             self._check_scans()
             self._shared[SharedMemory] = memory = SharedMemory()
             self._running.callback(memory.close)
+            self._shared[RemovedParts] = self._manager.removed_parts
             self._shared[OperationTable], replacements = self._hooks.operation_table(self._context())
             self.services = services = await self._open_engines()
             guard_clock(services)
@@ -186,7 +187,7 @@ class App:
                 tasks = (BackgroundTask(name="users", run=users.run, per="node"), *tasks)
             if dialect is not None:
                 tasks = (BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node"), *tasks)
-            tasks = (*tasks, delivery(sinks), problems, *self._alert_tasks())
+            tasks = (*tasks, delivery(sinks), problems)
             tasks = with_distinct_names(tasks, self._hooks.of_third_parties(of_plugins))
             self._shared[BackgroundRunner] = background = BackgroundRunner(tasks, services)
             background.start()
@@ -269,13 +270,6 @@ class App:
         self._running.push_async_callback(monitor.close)
         services.shared[ProblemMonitor], services.problems.own_status = monitor, monitor.own_status
         return BackgroundTask(name="problems", run=monitor.run, per="node")
-
-    def _alert_tasks(self) -> Sequence[BackgroundTask]:
-        if (settings := configured_alerts(self.services.settings)) is None:
-            return ()
-        from bleepstore.alerts.sender import start_alerts
-
-        return start_alerts(self.services, settings)
 
     async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
         """Log the names that plugins share. Raises StartFailed if one replaces a feature that is in use."""

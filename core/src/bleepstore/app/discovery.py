@@ -24,6 +24,7 @@ from bleepstore.app.name_claims import Claims
 from bleepstore.app.plugin_manager import Manager
 from bleepstore.config.setting_values import nearest
 from bleepstore.optional import parts
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS
 from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT, CommandSpec, hookimpl
 from bleepstore.terminal import CommandFailed
@@ -130,6 +131,9 @@ def discover(
         for name, part in parts.PARTS.items()
         if name not in present
     }
+    removed = [part for part in BUNDLED_PARTS if part.name not in present]
+    for part in removed:
+        missing[part.name] = {part.name, *_aliases(part.name, CORE)}
     unknown = sorted(set(disabled).difference(*aliases, *missing.values()))
     if unknown:
         hint = nearest(unknown[0], names) or f"; there are {', '.join(names)}"
@@ -139,6 +143,7 @@ def discover(
         shared = names.count(point.name) > 1 and not is_built_in(point.module)
         registry.add(point, full_name if shared else point.name, enabled=own_names.isdisjoint(disabled))
     registry.check_claims()
+    registry.manager.removed_parts.extend(removed)
     features = {part.name for part in parts.FEATURES} - present
     registry.manager.missing_features |= features
     unmet = frozenset(name for name in features if missing[name].isdisjoint(disabled))

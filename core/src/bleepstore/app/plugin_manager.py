@@ -10,6 +10,7 @@ import pluggy
 
 from bleepstore import hookspecs
 from bleepstore.app.built_in_names import Version, action_kind, added_in, is_built_in
+from bleepstore.optional.bundled_parts import RemovedParts
 from bleepstore.plugin import API_VERSION, PROJECT
 
 
@@ -43,6 +44,7 @@ class Manager(pluggy.PluginManager):
         """The names of those that only stand in for a disabled feature."""
         self.missing_features: set[str] = set()
         """The names of the features that are not installed."""
+        self.removed_parts = RemovedParts()
         self.replacements: list[Replacement] = []
         """All except those of operations, which each server finds when it starts."""
         self.notices: list[str] = []

@@ -19,6 +19,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
 
+from bleepstore.auth.iam_rules import MAX_VERSIONS, new_id, record_needs_key_level
 from bleepstore.auth.users.built_in_policies import MANAGED
 from bleepstore.auth.users.iam_records import (
     Entity,
@@ -31,7 +32,6 @@ from bleepstore.auth.users.iam_records import (
     key_document,
     use_document,
 )
-from bleepstore.auth.users.iam_rules import MAX_VERSIONS, new_id, record_needs_key_level
 from bleepstore.auth.users.key_file import KeyFileUnusable
 from bleepstore.auth.users.stored_users import APPLIED, StoredUsers
 from bleepstore.config.user_checks import expiry_of, grants_of

@@ -33,7 +33,7 @@ def access_denied(reason: str) -> S3Error:
 
 
 def keep_evidence(x: Exchange, evidence: object) -> None:
-    """Keep what :mod:`bleepstore.admin.tracing` needs to explain a refusal after the reply."""
+    """Keep what :mod:`bleepstore_admin.tracing` needs to explain a refusal after the reply."""
     x._evidence = evidence
 
 

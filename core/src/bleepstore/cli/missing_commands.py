@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Collection, Mapping, Sequence
 
 from bleepstore.cli.common_words import hint_for, synonym_of
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS, REINSTALL, BundledPart
 from bleepstore.optional.parts import PARTS, part_with
 from bleepstore.terminal import CommandFailed
 
@@ -99,7 +100,8 @@ def _endpoint() -> str:
 
 def how_to_get(command: str) -> str:
     """The message for a command of BleepStore that is missing, such as ``admin inventory``; else empty."""
-    part = part_with("commands", command)
+    bundled = next((part for part in BUNDLED_PARTS if command in part.commands), None)
+    part = bundled or part_with("commands", command)
     if part is None:
         return ""
     from bleepstore.app.discovery import installed_plugins
@@ -108,5 +110,7 @@ def how_to_get(command: str) -> str:
     needs = f"the command {command} needs the plugin {part.name}"
     if any(point.name == part.name for point in installed_plugins()):
         return f"{needs}, which is disabled or cannot be loaded: see `bleepstore plugins`"
+    if isinstance(part, BundledPart):
+        return f"{needs}, which is not installed: {REINSTALL}"
     package = "" if part.extra else f" of {part.package}"
     return f"{needs}{package}, which is not installed: {install_command(part)}"

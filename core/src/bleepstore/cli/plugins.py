@@ -9,6 +9,7 @@ from bleepstore.app.built_in_names import is_built_in
 from bleepstore.app.discovery import OLD_NAMES
 from bleepstore.app.plugin_imports import renamed_imports
 from bleepstore.cli.options import add_config_option, discover_plugins
+from bleepstore.optional.bundled_parts import REINSTALL
 from bleepstore.optional.install_command import install_command
 from bleepstore.optional.parts import PARTS
 from bleepstore.optional.tool_records import tool_record
@@ -43,6 +44,8 @@ def run(options: Namespace) -> int:
     missing = {part.package: part for part in PARTS.values() if part.name not in installed}
     for package, part in missing.items():
         print_result(part.left_out or f"{package} is not installed: {install_command(part)}")
+    for removed in plugins.manager.removed_parts:
+        print_result(f"{removed.name} is not installed: {REINSTALL}")
     if len(missing) > 1 and tool_record() is not None:
         print_result(
             "To add several extras, name all of them in one command: each replaces the previous one."

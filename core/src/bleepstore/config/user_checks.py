@@ -9,11 +9,11 @@ from collections.abc import Callable, Collection, Iterator
 from datetime import UTC, datetime
 from typing import NamedTuple
 
+from bleepstore.auth import iam_rules
+from bleepstore.auth.iam_rules import NAME
 from bleepstore.auth.policies.user_policy import check_user_policy
-from bleepstore.auth.users import iam_rules
 from bleepstore.auth.users.built_in_policies import MANAGED, MANAGED_ARN, RIGHTS, call_to_grant
 from bleepstore.auth.users.chosen_keys import check_access_key, check_secret_key
-from bleepstore.auth.users.iam_rules import NAME
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.setting_values import nearest
 from bleepstore.errors import S3Error

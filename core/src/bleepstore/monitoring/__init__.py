@@ -1,1 +1,1 @@
-"""The access log, and metrics for Prometheus."""
+"""Finds and records the problems of a server, and guards against a wrong clock."""

@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from bleepstore.metrics import SharedCounter
+
 if TYPE_CHECKING:
     from bleepstore.metrics import MetricSource
+
+DAMAGED_READS = SharedCounter(name="bleepstore_damaged_reads", help="Reads that found damaged data.")
 
 
 class MetricRegistry(NamedTuple):

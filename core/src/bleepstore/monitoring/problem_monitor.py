@@ -18,7 +18,6 @@ from bleepstore.exchange import Services
 from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore.interprocess.status_files import BACKUP_RUNS
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
-from bleepstore.monitoring.alert_settings import alert_urls
 from bleepstore.monitoring.replaced_code import find_replaced_code
 from bleepstore.monitoring.shared_status import ASKED, FAILED, JUDGED, SharedStatus, shortened
 from bleepstore.plugin import ProblemCheck
@@ -49,6 +48,10 @@ NO_ROUND = Problem(
 )
 
 log = logging.getLogger("bleepstore.problems")
+
+
+class AlertUrls(tuple[str, ...]):
+    """In ``Services.shared`` if the server sends alerts: the names of the settings that have a URL."""
 
 
 class ProblemMonitor:
@@ -179,7 +182,7 @@ class ProblemMonitor:
         in_folder = _time(storage.get("backed_up_timestamp_seconds") or _gateway_backup(services))
         at_urls = (run.began for run in runs if run.number and run.outcome == "complete")
         dated = [replace(problem, since=self._since[problem.id]) for problem in problems.values()]
-        alerts = alert_urls(services.settings)
+        alerts = tuple(services.shared.get(AlertUrls) or ())
         sent, failure = SharedMemory.of(services).area(LAST_ALERT).read((0, "")) if alerts else (0, "")
         return NodeStatus(
             node=services.metadata.node,

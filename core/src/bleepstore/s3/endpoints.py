@@ -47,3 +47,10 @@ class SnapshotApi(NamedTuple):
     It returns ``None`` and changes nothing if the operation does not take them. Raises S3Error."""
     bucket_headers: Callable[[Exchange], Awaitable[Mapping[str, str]]]
     """Returns further headers for the reply to HeadBucket."""
+
+
+class ServerStart(NamedTuple):
+    """The plugin ``admin`` puts it into ``Services.shared``, for the replies to a source of replicas."""
+
+    time: int
+    """When the first worker started, in milliseconds since 1970."""

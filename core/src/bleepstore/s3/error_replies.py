@@ -19,7 +19,7 @@ from bleepstore.metadata import (
     Reason,
     Refused,
 )
-from bleepstore.monitoring.counters import DAMAGED_READS
+from bleepstore.monitoring.metric_registry import DAMAGED_READS
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.storage import (
     AccessRefused,

@@ -8,13 +8,13 @@ its date, and is not replicated further.
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.admin.processes import Processes
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.replication import Replica
 from bleepstore.s3 import replica_protocol
 from bleepstore.s3.authorization import denied, may
+from bleepstore.s3.endpoints import ServerStart
 from bleepstore.s3.replica_protocol import CHANGE, EXISTS, IDENTITY, REPLICA, SERVER
 
 REPLICATE_OBJECT, REPLICATE_DELETE, REPLICATE_TAGS = (
@@ -87,9 +87,10 @@ def identity_header(x: Exchange) -> dict[str, str]:
         return {}
     services = x.services
     headers = {IDENTITY: replica_protocol.identity(services.metadata.store_id, x.loaded_bucket.id)}
-    if (processes := services.shared.get(Processes)) is not None:
+    server_start = services.shared.get(ServerStart)
+    if server_start is not None:
         start = replica_protocol.identity(
-            services.metadata.store_id + services.metadata.node, processes.started
+            services.metadata.store_id + services.metadata.node, server_start.time
         )
         headers[SERVER] = f"{start} {int(services.settings.lifecycle.day)}"
     return headers

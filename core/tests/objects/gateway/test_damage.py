@@ -7,7 +7,7 @@ import zlib
 from dataclasses import replace
 
 import pytest
-from bleepstore.monitoring.counters import DAMAGED_READS
+from bleepstore.monitoring.metric_registry import DAMAGED_READS
 from bleepstore.objects.checksums import GROUP_SIZE
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.testing.memory_upstream import Upstream

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from urllib.parse import quote
 
+from bleepstore.auth.iam_rules import MAX_ADDED_KEYS, MAX_KEY_POLICIES, new_id
 from bleepstore.auth.users.chosen_keys import ACCESS_KEY, check_access_key, check_secret_key
 from bleepstore.auth.users.iam_records import KeyRecord, UserRecord, key_document, use_document
-from bleepstore.auth.users.iam_rules import MAX_ADDED_KEYS, MAX_KEY_POLICIES, new_id
 from bleepstore.auth.users.key_file import KeyFileUnusable
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.http.dates import iso_time, parse_iso_time

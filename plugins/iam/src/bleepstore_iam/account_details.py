@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Collection, Mapping
 from typing import Any
 from urllib.parse import quote
 
-from bleepstore.auth.users import iam_rules
+from bleepstore.auth import iam_rules
 from bleepstore.auth.users.attached_policies import BuiltInPolicy
 from bleepstore.auth.users.iam_records import Entity, GroupRecord, PolicyRecord, UserRecord, all_of
 from bleepstore.turns import in_turns

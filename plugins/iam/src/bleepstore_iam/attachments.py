@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from bleepstore.auth.iam_rules import MAX_ATTACHED
 from bleepstore.auth.users.iam_records import Entity, GroupRecord, UserRecord, attached_arn
-from bleepstore.auth.users.iam_rules import MAX_ATTACHED
 
 from bleepstore_iam.call import Action, Call, Result
 from bleepstore_iam.iam_errors import IamError

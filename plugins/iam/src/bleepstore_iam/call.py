@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeAlias, TypeVar, cast
 
 from bleepstore.access import Account, User
+from bleepstore.auth.iam_rules import NAME, record_needs_key_level
 from bleepstore.auth.users.iam_records import Entity, Named, UserRecord, key_document
-from bleepstore.auth.users.iam_rules import NAME, record_needs_key_level
 from bleepstore.exchange import Exchange, Operation
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.metadata.commands import PutIamDocuments

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from bleepstore.auth.iam_rules import new_id
 from bleepstore.auth.users.iam_records import GroupRecord, UserRecord, all_of
-from bleepstore.auth.users.iam_rules import new_id
 from bleepstore.http.dates import iso_time
 
 from bleepstore_iam import users

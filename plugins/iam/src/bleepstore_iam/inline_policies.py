@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from urllib.parse import quote
 
+from bleepstore.auth.iam_rules import MAX_INLINE_POLICIES
 from bleepstore.auth.policies.user_policy import check_user_policy
 from bleepstore.auth.users.iam_records import Entity, GroupRecord, UserRecord
-from bleepstore.auth.users.iam_rules import MAX_INLINE_POLICIES
 from bleepstore.user_input.byte_order_marks import without_mark
 
 from bleepstore_iam.call import Action, Call, Result

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from bleepstore.auth.iam_rules import MAX_MANAGED_POLICY, new_id
 from bleepstore.auth.policies.user_policy import check_user_policy
 from bleepstore.auth.users.attached_policies import BuiltInPolicy, built_in_policy
 from bleepstore.auth.users.built_in_policies import MANAGED
@@ -23,7 +24,6 @@ from bleepstore.auth.users.iam_records import (
     VersionRecord,
     all_of,
 )
-from bleepstore.auth.users.iam_rules import MAX_MANAGED_POLICY, new_id
 from bleepstore.http.dates import iso_time
 from bleepstore.user_input.byte_order_marks import without_mark
 

@@ -6,8 +6,8 @@ import re
 from typing import Any
 from urllib.parse import quote
 
+from bleepstore.auth.iam_rules import MAX_VERSIONS
 from bleepstore.auth.users.iam_records import PolicyRecord, VersionRecord
-from bleepstore.auth.users.iam_rules import MAX_VERSIONS
 from bleepstore.http.dates import iso_time
 
 from bleepstore_iam.call import Action, Call, Result

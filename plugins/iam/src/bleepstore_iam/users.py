@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from bleepstore.auth.iam_rules import new_id
 from bleepstore.auth.users.iam_records import (
     GroupRecord,
     UserRecord,
@@ -12,7 +13,6 @@ from bleepstore.auth.users.iam_records import (
     key_document,
     use_document,
 )
-from bleepstore.auth.users.iam_rules import new_id
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.http.dates import iso_time
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
+from bleepstore.cli.output import Json, Shown, add_options, answer, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import DONE, FAILED, format_bytes
 from bleepstore.user_input.bucket_addresses import whole_bucket

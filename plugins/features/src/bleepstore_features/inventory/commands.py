@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 
-from bleepstore.cli.admin.output import Json, Shown, add_options, answer_list, table
+from bleepstore.cli.output import Json, Shown, add_options, answer_list, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, format_bytes, format_duration
 from bleepstore.user_input.bucket_addresses import whole_bucket

@@ -8,8 +8,8 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from bleepstore.backups.point_options import requested_time
-from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.cli.options import admin_client
+from bleepstore.cli.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.terminal import (
     DONE,
     FOUND,

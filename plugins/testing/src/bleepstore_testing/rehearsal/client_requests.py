@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bleepstore.exchange import Exchange, Services
-from bleepstore.monitoring.reply_batches import CONSOLE
+from bleepstore_admin.request_log.reply_batches import CONSOLE
 
 OWN_HEADER = "x-bleepstore-rehearsal"
 """With the value ``own``, a request is neither failed nor counted."""

@@ -12,7 +12,7 @@ from bleepstore.exchange import Exchange
 from bleepstore.http.address import is_private_name
 from bleepstore.http.dates import parse_amz_date
 from bleepstore.http.forwarded import PROXY_HEADERS, read_address
-from bleepstore.monitoring.reply_batches import CONSOLE
+from bleepstore_admin.request_log.reply_batches import CONSOLE
 
 MAX_ISSUED_KEYS = 100_000
 """If there are more access keys, the oldest are forgotten. They take about 15 MB."""

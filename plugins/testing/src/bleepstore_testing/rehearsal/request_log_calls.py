@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from bleepstore.admin.recent_request_calls import can_trace
 from bleepstore.admin_calls import AdminError, Call, Json, iso
 from bleepstore.http.wildcards import wildcard
+from bleepstore_admin.calls.recent_request_calls import can_trace
 
 from bleepstore_testing.rehearsal.operation_names import recorded_operations
 from bleepstore_testing.rehearsal.request_log import RequestLog

@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 
 from bleepstore.access import ANONYMOUS
-from bleepstore.admin.processes import Processes
-from bleepstore.admin.tracing.details import headers_of, request_details
 from bleepstore.admin_calls import Json
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
-from bleepstore.monitoring.access_log import user_name
-from bleepstore.monitoring.link_secrets import redacted
+from bleepstore_admin.processes import Processes
+from bleepstore_admin.request_log.access_log import user_name
+from bleepstore_admin.request_log.link_secrets import redacted
+from bleepstore_admin.tracing.details import headers_of, request_details
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
@@ -102,7 +102,7 @@ class LogEntry:
 
 def _cause(x: Exchange) -> tuple[str, str] | None:
     """Unlike the recorder, this examines every refusal, so that a test always gets the same result."""
-    from bleepstore.admin.tracing.causes import cause_of
+    from bleepstore_admin.tracing.causes import cause_of
 
     processes = x.services.shared.get(Processes)
     cause = cause_of(x, processes.hosts_of) if processes else cause_of(x)

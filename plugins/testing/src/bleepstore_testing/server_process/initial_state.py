@@ -11,7 +11,6 @@ import json
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from bleepstore.admin.processes import Processes
 from bleepstore.app.background import BackgroundRunner
 from bleepstore.app.provisioning import provision
 from bleepstore.auth.users.stored_users import StoredUsers
@@ -23,6 +22,7 @@ from bleepstore.plugin import API_VERSION, Context, hookimpl
 from bleepstore.s3.foreign_requests import may_be_foreign
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.event_delivery import NewSinks
+from bleepstore_admin.processes import Processes
 
 from bleepstore_testing.rehearsal.faults.active_faults import ActiveFaults
 from bleepstore_testing.rehearsal.request_log import RequestLog

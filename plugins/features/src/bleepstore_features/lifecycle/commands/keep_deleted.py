@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.cli.admin.output import Json, Shown, add_options, answer
+from bleepstore.cli.output import Json, Shown, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
 from bleepstore.settings import BucketSettings, Duration

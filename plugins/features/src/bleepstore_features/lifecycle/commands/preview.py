@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.cli.admin.output import Json, Shown, add_options, answer, facts, table
+from bleepstore.cli.output import Json, Shown, add_options, answer, facts, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import format_bytes, format_time
 from bleepstore.user_input.bucket_addresses import address

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
+from bleepstore.cli.output import Json, Shown, add_options, answer, table
 from bleepstore.terminal import format_duration, format_time
 
 

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from bleepstore.cli.admin.output import Json, add_options
 from bleepstore.cli.options import admin_client
+from bleepstore.cli.output import Json, add_options
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import DONE, FAILED, FOUND, Line, counted, print_error, print_json, print_result
 from bleepstore.user_input.bucket_addresses import address

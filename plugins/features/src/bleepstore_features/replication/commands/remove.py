@@ -5,8 +5,8 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 
-from bleepstore.cli.admin.output import add_options
 from bleepstore.cli.options import admin_client
+from bleepstore.cli.output import add_options
 from bleepstore.client.replication import ReplicationRule
 from bleepstore.terminal import DONE, FOUND, CommandFailed, confirm, print_error, print_outcome
 from bleepstore.user_input.bucket_addresses import address

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.cli.admin.output import Json, add_options, answer
+from bleepstore.cli.output import Json, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import print_error
 from bleepstore.user_input.bucket_addresses import whole_bucket

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from bleepstore.cli.admin.output import Json
+from bleepstore.cli.output import Json
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.terminal import PROGRESS_INTERVAL, CommandFailed, Line, counted, format_bar, format_bytes
 

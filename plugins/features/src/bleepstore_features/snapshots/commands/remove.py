@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.cli.admin.output import add_options
 from bleepstore.cli.options import admin_client
+from bleepstore.cli.output import add_options
 from bleepstore.terminal import DONE, FOUND, confirm, print_error, print_outcome
 from bleepstore.user_input.bucket_addresses import whole_bucket
 

@@ -9,7 +9,7 @@ from random import Random
 from bleepstore.exchange import Exchange, Services
 from bleepstore.http.cycle import ClientGone
 from bleepstore.http.wildcards import Wildcard
-from bleepstore.monitoring.access_log import user_name
+from bleepstore_admin.request_log.access_log import user_name
 
 from bleepstore_testing.rehearsal.faults.fault import WITH_PREFIX, Fault
 from bleepstore_testing.rehearsal.faults.message_bodies import has_hung_up

@@ -1,1 +1,0 @@
-"""``bleepstore admin``: one module per action. All connect to a running server."""

@@ -1,0 +1,1 @@
+"""The commands that call a running server. ``command_table.py`` lists them."""

@@ -1,0 +1,108 @@
+"""The first lines of ``bleepstore status``: its verdict, and what protects the store."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from datetime import datetime
+
+from bleepstore.cli.output import Json, Shown, styled
+from bleepstore.terminal import format_bytes, format_duration, format_time
+
+DISKS = {True: "on the same disk", False: "on another disk", None: "not on a permanent disk"}
+OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
+"""The kinds of problems that can keep rows from getting checksums."""
+
+
+def verdict_without_problems(status: Json) -> Shown:
+    """Only a protected store is called safe."""
+    if status.get("protected"):
+        return styled(("The store is safe: no problem is known.", "bold green"))
+    protection = status.get("protection")
+    lack = protection["lack"] if protection else "its server is too old to report what protects it"
+    return styled((f"The store has no problems, but {lack}.", "bold yellow"))
+
+
+def protection_rows(status: Json) -> Iterator[tuple[str, str]]:
+    protection = status.get("protection")
+    if protection is None:  # a server of release 0.4
+        yield "last backup", ago(status["last_backup"])
+    else:
+        yield "copies", _copies(status)
+        yield "last backup", _backup(protection["backup"])
+        if protection["backup_elsewhere"] not in (None, protection["backup"]):
+            yield "last backup elsewhere", _backup(protection["backup_elsewhere"])
+        if "target" in protection:
+            yield from _target_rows(protection["target"])
+    if "folder" not in status:  # files have no checksums to check
+        yield "last complete check", ago(status["last_scrub"])
+    for node in status["nodes"]:
+        if node.get("checksum_progress") not in (None, 1):
+            yield "checksums of rows", _checksums(node, status["problems"])
+
+
+def _checksums(node: Json, problems: list[Json]) -> str:
+    """How far a node is that adds checksums to the rows of an older release."""
+    kinds = {problem["kind"] for problem in problems if problem["node"] == node["name"]}
+    text = f"{node['checksum_progress']:.0%}" + (f" on {node['name']}" if node["name"] else "")
+    if obstacles := sorted(kinds & OBSTACLES):
+        return f"{text}; the others may have to wait until you mend {' and '.join(obstacles)}"
+    return f"{text}; the server is adding the others"
+
+
+def ago(text: str | None) -> str:
+    """A time of the admin API with its age."""
+    if text is None:
+        return "none is known"
+    seconds = max(int(time.time() - datetime.fromisoformat(text).timestamp()), 0)
+    return f"{format_time(text)} ({format_duration(seconds)} ago)"
+
+
+def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
+    """The backups that the server makes. The list of problems has failures and findings in full."""
+    every, pause = format_duration(target["every_seconds"]), format_duration(target["pause_seconds"])
+    longer = "" if every == pause else f", not {every}: a copy of the database takes long"
+    at = f" at {target['at']} (the server's time)" if target.get("at") else ""
+    yield "backup target", f"{target['url']}, every {pause}{at}{longer}"
+    if (newest := target["newest"]) is None:
+        yield "  newest backup", "none yet"
+    else:
+        is_confirmed = newest["current_at"] > newest["time"]
+        notes = [f"no change until {format_time(newest['current_at'])}"] * is_confirmed
+        notes += ["metadata only"] * newest["metadata_only"]
+        yield "  newest backup", ", ".join((ago(newest["time"]), f"number {newest['number']}", *notes))
+    if running := target["running"]:
+        node = f" on {running['node']}" if running["node"] else ""
+        text = f"since {ago(running['began'])}{node}, {format_bytes(running['sent_bytes'])} sent"
+        yield "  running" if newest else "  first upload", text
+    if target["failure"]:
+        yield "  failed", ago(target["failure"]["began"])
+    if next_run := target.get("next_run"):  # a server of release 0.5 does not report it
+        seconds = max(int(datetime.fromisoformat(next_run).timestamp() - time.time()), 0)
+        yield "  next run", f"{format_time(next_run)} (in {format_duration(seconds)})"
+    details = (target["findings"] and "found faults", target.get("check_summary"))
+    yield "  last check", ", ".join((ago(target["checked"]), *filter(None, details)))
+
+
+def _copies(status: Json) -> str:
+    copies = status["protection"]["copies"]
+    if copies is None:
+        return "1, the files in the folder" if "folder" in status else "the storage service has the objects"
+    if copies == 1:
+        return "1"
+    lacking = ("too-few-copies", "files-without-copy", "node-silent", "disk-missing")
+    has_fewer = any(problem["kind"] in lacking for problem in status["problems"])
+    return (
+        f"{copies} intended, but some files may have fewer" if has_fewer else f"{copies}, on different nodes"
+    )
+
+
+def _backup(backup: Json | None) -> str:
+    if backup is None:
+        return ago(None)
+    node = f" of {backup['node']}" if backup["node"] else ""
+    place = (
+        f"in {backup['place']}{node}, {DISKS[backup['same_disk']]}" if backup["place"] else "place unknown"
+    )
+    notes = ["metadata only"] * backup["metadata_only"] + ["ended on purpose"] * backup["ended"]
+    return ", ".join((ago(backup["began"]), place, *notes))

@@ -1,0 +1,1 @@
+"""Counts requests, and serves the metrics for Prometheus."""

@@ -1,0 +1,1 @@
+"""Collects finished requests in batches, and writes a log line for each."""

@@ -1,0 +1,1 @@
+from core.tests.conftest import anyio_backend, distribution  # noqa: F401 - fixtures
