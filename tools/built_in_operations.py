@@ -9,12 +9,12 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 import bleepstore_features
-from bleepstore_admin.plugin import plugin as admin_plugin
 from bleepstore.admin_calls import CallSpec
 from bleepstore.s3 import table
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.router import OperationTable
 from bleepstore.xml import shapes
+from bleepstore_admin.plugin import plugin as admin_plugin
 from bleepstore_backend_local.plugin import plugin as local_plugin
 from bleepstore_testing.plugin import plugin as rehearsal
 from bleepstore_upkeep.keys.plugin import plugin as keys_plugin

@@ -8,11 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 from bleepstore.exchange import Load
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS, BundledPart
+from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.optional.parts import FEATURES, PARTS
 from bleepstore.s3 import control
 from bleepstore.s3.unimplemented import FALLBACK_ROWS, not_implemented
 from bleepstore.settings import Settings
 
+from tests.release.releases import built_in_names
 from tests.support.repository import ROOT
 
 POINTS = {point.name: point for point in entry_points(group="bleepstore")}
@@ -70,3 +73,15 @@ def test_manual_lists_each_feature():
     section = (ROOT / "docs/operate/configuration.md").read_text().partition("## Disable features")[2]
     names = re.findall(r"^\| `(\w+)` \|", section.partition("\n#")[0], re.MULTILINE)
     assert set(names) == {"rehearsal", *(part.name for part in FEATURES)}
+
+
+def test_table_of_bundled_parts_has_the_names_of_their_plugins():
+    expected = []
+    for name, point in sorted(POINTS.items()):
+        if point.module.partition(".")[0] not in BUNDLED:
+            continue
+        commands = sorted(spec.name for spec in results(name, "commands"))
+        routes = [route.path for route in built_in_names.results(point.load(), "routes")]
+        has_admin_calls = bool(results(name, "admin_calls"))
+        expected.append(BundledPart(name, tuple(commands), tuple(routes), has_admin_calls))
+    assert list(BUNDLED_PARTS) == expected

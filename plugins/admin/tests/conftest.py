@@ -1,1 +1,1 @@
-from core.tests.conftest import anyio_backend, distribution  # noqa: F401 - fixtures
+from core.tests.conftest import anyio_backend, distribution, empty_folder, run  # noqa: F401 - fixtures
