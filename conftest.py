@@ -26,7 +26,7 @@ with suppress(ModuleNotFoundError):
 with suppress(ModuleNotFoundError):
     preloading.cache_entry_points()
 
-# Before any conftest.py imports them: the kits say what they compared.
+# Other conftest.py files register single kits, and pytest warns if a module was imported before that.
 pytest.register_assert_rewrite("bleepstore.testing")
 
 

@@ -5,10 +5,16 @@ import re
 import subprocess
 import sys
 
+from bleepstore.optional.own_packages import BUNDLED
+
 from tests.release.install.installing import DEFAULT_PLUGINS
 from tests.support.repository import ROOT
 
-PACKAGES = ["bleepstore", *(f"bleepstore_{name.replace('-', '_')}" for name in DEFAULT_PLUGINS)]
+PACKAGES = [
+    "bleepstore",
+    *sorted(BUNDLED),
+    *(f"bleepstore_{name.replace('-', '_')}" for name in DEFAULT_PLUGINS),
+]
 LEFT_OUT = ("bleepstore_backend_files.", "bleepstore_minio_compat.volume.")
 """Windows has no served folders, and does not read the volumes of MinIO. Their plugins must still load."""
 ASKS = re.compile(

@@ -9,5 +9,5 @@ BUNDLED_FOLDERS = ("plugins/admin", "plugins/iam", "plugins/testing", "plugins/u
 
 def core_sources() -> list[Path]:
     """The source files of the core, and of the distributions that use its private modules."""
-    folders = ("core", *BUNDLED_FOLDERS, "plugins/features", "plugins/testing", "plugins/transfer")
+    folders = ("core", *BUNDLED_FOLDERS, "plugins/features", "plugins/transfer")
     return [path for folder in folders for path in sorted((ROOT / folder / "src").rglob("*.py"))]

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from plugins.testing.tests.conftest import mock_server  # noqa: F401 - a fixture
+from plugins.testing.tests.mock.server_fixture import mock_server  # noqa: F401 - a fixture
 from tests.modes.windows.borrowing import Borrowed
 
 pytest_plugins = ["tests.modes.windows.borrowing"]

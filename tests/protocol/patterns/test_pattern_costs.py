@@ -33,7 +33,8 @@ WITHOUT_CLIENT_TEXT = (
     # Our own messages and pages, and the helpers for tests.
     "bleepstore.monitoring.backup_targets:take_over_remedy",
     "bleepstore_console.manual.manual_pages:rendered",
-    "bleepstore.testing.",
+    "bleepstore_testing.kits.",
+    "bleepstore_testing.server.",
 )
 BUILT_AT_RUN_TIME = {
     # Tests below have these.
