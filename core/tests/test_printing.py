@@ -15,15 +15,15 @@ from bleepstore import terminal
 ROOT = Path(__file__).parents[2]
 SOURCES = [*ROOT.glob("core/src/**/*.py"), *ROOT.glob("plugins/*/src/**/*.py")]
 WRITERS = {
-    "cli/admin/output.py": "escapes text for rich, which it alone imports",
+    "cli/output.py": "escapes text for rich, which it alone imports",
     "cli/main.py": "closes the standard output of a pipe that nobody reads",
-    "cli/sql_command.py": "gives programs the exact bytes of a result, and escapes them on a terminal",
     "interprocess/system.py": "sets the encoding of the streams, and detects a closed pipe",
     "server/http_server.py": "writes a constant when the process is cut off",
     "server/logs.py": "writes the log, which has the same rule (core/tests/server/test_logs.py)",
     "server/startup.py": "flushes the streams",
     "server/supervisor.py": "flushes the streams",
     "terminal.py": "is the module that prints",
+    "bleepstore_admin/commands/sql_command.py": "gives programs exact bytes, and escapes them on a terminal",
     "bleepstore_backend_local/backup/scheduled_command.py": "reports its progress to the server",
     "bleepstore_features/inventory/files.py": "is a program whose output the server reads, as JSON",
     "bleepstore_minio_compat/mc/__main__.py": "closes the standard output of a pipe that nobody reads",

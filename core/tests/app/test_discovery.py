@@ -274,15 +274,17 @@ def commands_of(plugins):
 def test_command_replaces_only_a_newer_built_in_one(distribution, found, name, requires_api, wins):
     body = COMMAND.format(name=name) + BACKEND.format(name="disk")
     distribution("shop-a", body, plugin="a", requires_api=requires_api)
-    plugins = discover(found=[*entry_points(group=PROJECT, name="cli"), *found()])
+    owner = {"serve": "cli", "user": "iam"}.get(name, "admin")
+    built_in = entry_points(group=PROJECT, name=owner)
+    plugins = discover(found=[*built_in, *found()])
     assert (commands_of(plugins)[name] == "hooks") is wins
     assert plugins.inventory[-1].registers == ("commands", "storage_backends")
     notice = (
-        f"plugin a of shop-a: the name of the command {name} is already used by plugin cli of "
+        f"plugin a of shop-a: the name of the command {name} is already used by plugin {owner} of "
         "bleepstore-core; its command is not available"
     )
     assert plugins.manager.notices == ([] if wins else [notice])
-    assert commands_of(discover(found=entry_points(group=PROJECT, name="cli")))[name] != "hooks"
+    assert commands_of(discover(found=built_in))[name] != "hooks"
 
 
 def test_two_plugins_with_one_command_are_loaded(distribution, found):

@@ -297,7 +297,7 @@ async def test_plugin_keeps_its_metrics(release, install, tmp_path):
     assert sorted(metric_names(page)) == sorted([*current, "shop"])
     assert all(f"\n{name} 42.0\n" in page for name in own)
     protected = metric_versions.metrics_of(tuple(recorded(release)["version"]))
-    assert set(older) - protected == {HISTOGRAM}, "list the others in monitoring/metric_versions.py"
+    assert set(older) - protected == {HISTOGRAM}, "list the others in metrics/metric_versions.py"
 
 
 async def test_plugin_keeps_the_reports_of_its_tasks(install, tmp_path):

@@ -102,7 +102,7 @@ ADDED: dict[Version, dict[str, str]] = {
 ``storage backend``, ``metadata engine`` and ``key provider`` include the core's keys in their sections, such
 as ``storage.sync``. A row without a handler takes no name. ``admin call`` includes the actions
 ``bleepstore:NAME`` of calls, and omits those that are as old as their hook. Metrics have their own table in
-``monitoring/metric_versions.py``.
+``bleepstore_admin/metrics/metric_versions.py``.
 """
 
 
