@@ -243,7 +243,7 @@ WITHOUT_RESET = {
     "it comes from the settings and the plugins": (
         "AlertTest BackupTask Cleanup ControlRows DueWork Endpoints LocalBackend NewSinks OperationTable "
         "FilesBackend Pipeline RegionalEndpoints RehearsalHooks RemoteTarget RuleReader Services "
-        "SharedMemory SnapshotApi Targets TokenWatch"
+        "SharedMemory SnapshotApi Targets TokenWatch AlertUrls FirstCalls IamApi RemovedParts _AlertTasks"
     ),
     "it depends on iam_seq, or on ids of buckets, which are not used again": (
         "DailySchedule OrphanedRules ReplicationCounts Witnesses _UsedDocuments"
@@ -251,6 +251,7 @@ WITHOUT_RESET = {
     "it belongs to running requests": "Pacer _Beginnings _Listeners _Pending _Turns",
     "it is computed again in each round": ("KeyCheck ProblemMonitor Scans WaitingGarbage _WatchHolder"),
     "it is a metric or limits log lines": "FilterCounts ReplyBatches RequestCounters _Logged",
+    "it is constant while the process runs": "ServerStart",
     "only clusters have it": "RepairSchedule",
     "servers for tests do not have it": "ClockGuard FolderAdvice",
 }
