@@ -16,6 +16,7 @@ KERNEL = {"admin", "auth", "cli", "keys", "monitoring", "s3", "sqlite", "transfe
 FEATURES = set(OF_THE_CORE) - KERNEL
 DISABLED_BY = {
     **{name: {name} for name in OF_THE_CORE},
+    "admin": {"admin", "endpoints"},
     "upkeep": {"upkeep", "cleanup", "lifecycle", "inventory", "analytics", "access_log"},
     "notify": {"notifications"},
 }

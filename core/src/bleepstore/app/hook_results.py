@@ -14,6 +14,8 @@ from typing import Any
 
 import pluggy
 
+from bleepstore.optional.own_packages import BUNDLED
+
 
 class WrongContribution(Exception):
     """A hook failed or returned a wrong value. The message is one line without the name of the plugin."""
@@ -62,9 +64,10 @@ def _shown(value: Any) -> str:
 
 def one_line(error: BaseException) -> str:
     """An exception as text for the end of a message, with file and line if a plugin's code raised it."""
+    not_of_plugins = ("bleepstore.", "importlib", *(f"{package}." for package in BUNDLED))
     frames = [
         f" ({Path(frame.f_code.co_filename).name}:{line})"
         for frame, line in traceback.walk_tb(error.__traceback__)
-        if not frame.f_globals.get("__name__", "").startswith(("bleepstore.", "importlib"))
+        if not frame.f_globals.get("__name__", "").startswith(not_of_plugins)
     ]
     return f"{type(error).__name__}: {' '.join(str(error).split())}{''.join(frames[-1:])}"

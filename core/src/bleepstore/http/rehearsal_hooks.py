@@ -12,7 +12,7 @@ OPTIONAL_ATTRIBUTES = "x-amz-optional-object-attributes"
 
 
 class LeniencyHook(Protocol):
-    """What the kernel needs of ``rehearsal.leniency.Leniency``."""
+    """What the kernel needs of the class ``Leniency`` in the plugin ``rehearsal``."""
 
     is_on: bool
 
