@@ -73,6 +73,7 @@ def actions(parser: ArgumentParser) -> list[ArgumentParser]:
 def test_commands_of_features_get_and_accept_config_and_endpoint():
     commands, parser = PrintedCommands(config="b.yaml", endpoint="http://b"), parser_of(None)
     names = {spec.parent or spec.name for feature in FEATURES for spec in feature.commands}
+    names -= {"conformance", "plugin"}  # these tools use no configuration
     assert {"admin", "undo"} < names
     for action in (action for name in names for action in actions(parser.subcommands[name])):
         assert commands.complete(f"`{action.prog}`").endswith(" --config b.yaml --endpoint http://b`")
