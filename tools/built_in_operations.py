@@ -7,11 +7,15 @@ from __future__ import annotations
 
 from importlib import import_module
 from pkgutil import iter_modules
+from types import MethodType
+from typing import Any
 
 import bleepstore_features
 from bleepstore.admin_calls import CallSpec
+from bleepstore.exchange import Operation
+from bleepstore.optional.parts import PARTS
 from bleepstore.s3 import table
-from bleepstore.s3.bucket.configuration import Configuration
+from bleepstore.s3.lazy_handler import LazyHandler
 from bleepstore.s3.router import OperationTable
 from bleepstore.xml import shapes
 from bleepstore_admin.plugin import plugin as admin_plugin
@@ -24,19 +28,30 @@ FEATURES = sorted(
     (rehearsal, *(import_module(f"bleepstore_features.{name}.plugin").plugin for name in _NAMES)),
     key=lambda feature: feature.name,
 )
-_OF_FEATURES = [configuration for feature in FEATURES for configuration in feature.configurations()]
-CONFIGURATIONS = (*table.CONFIGURATIONS, *(c for c in _OF_FEATURES if isinstance(c, Configuration)))
-IDENTIFIED_CONFIGURATIONS = (
-    *table.IDENTIFIED_CONFIGURATIONS,
-    *(c for c in _OF_FEATURES if not isinstance(c, Configuration)),
-)
-ROWS = OperationTable(
-    (*table.ROWS, *(row for configuration in _OF_FEATURES for row in configuration.rows))
-).rows
+_WITH_SUBRESOURCE = [
+    feature for feature in FEATURES if feature is not rehearsal and PARTS[feature.name].subresources
+]
+_FEATURE_ROWS = [(feature, row) for feature in _WITH_SUBRESOURCE for row in feature.bleepstore_operations()]
+ROWS = OperationTable((*table.ROWS, *(row for _, row in _FEATURE_ROWS))).rows
+
+
+def _configuration_of(row: Operation) -> Any:
+    """The object whose method is the handler of a row of the kernel."""
+    assert isinstance(row.handler, LazyHandler)
+    method = row.handler.load()
+    assert isinstance(method, MethodType)
+    return method.__self__
+
+
+CONFIGURATIONS: dict[str, Any] = {
+    **{row.name: _configuration_of(row) for row in table.CONFIGURATION_ROWS},
+    **{row.name: feature.configuration() for feature, row in _FEATURE_ROWS},
+}
+"""Objects of ``Configuration`` and ``IdentifiedConfigurations``, by operation."""
+_SHAPES = {name: c.shape for name, c in CONFIGURATIONS.items() if c.shape is not None}
 
 REQUESTS: dict[str, type] = {
-    **{f"Put{c.noun}": c.shape for c in CONFIGURATIONS if c.shape is not None},
-    **{f"Put{c.noun}": c.shape for c in IDENTIFIED_CONFIGURATIONS},
+    **{name: shape for name, shape in _SHAPES.items() if name.startswith("Put")},
     "CompleteMultipartUpload": shapes.CompleteMultipartUpload,
     "CreateBucket": shapes.CreateBucketConfiguration,
     "DeleteObjects": shapes.Delete,
@@ -50,9 +65,8 @@ REQUESTS: dict[str, type] = {
 """XML bodies of requests, by operation."""
 
 REPLIES: dict[str, type] = {
-    **{f"Get{c.noun}": c.shape for c in CONFIGURATIONS if c.shape is not None},
-    **{f"Get{c.noun}": c.shape for c in IDENTIFIED_CONFIGURATIONS},
-    **{f"List{c.noun}s": c.listing for c in IDENTIFIED_CONFIGURATIONS},
+    **{name: shape for name, shape in _SHAPES.items() if name.startswith("Get")},
+    **{name: c.listing for name, c in CONFIGURATIONS.items() if name.startswith("List")},
     "CompleteMultipartUpload": shapes.CompleteMultipartUploadResult,
     "CopyObject": shapes.CopyObjectResult,
     "CreateMultipartUpload": shapes.InitiateMultipartUploadResult,

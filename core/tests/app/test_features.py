@@ -76,7 +76,8 @@ def test_each_folder_is_a_plugin_with_its_name():
 @pytest.mark.parametrize("feature", FEATURES, ids=lambda feature: feature.name)
 def test_feature_names_the_documents_of_its_configurations(feature):
     part = PARTS.get(feature.name, Part("rehearsal"))
-    assert {configuration.name for configuration in feature.configurations()} <= set(part.documents)
+    if part.subresources:
+        assert feature.configuration().name in part.documents
     assert part.when_off.endswith(".") or not part.documents
     assert part.name == feature.name
 

@@ -26,10 +26,11 @@ from bleepstore.exchange import Authenticator, Exchange, Operation
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import TRACKED
+from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations
 from bleepstore.s3.bucket.resource_tags import ROWS as CONTROL_ROWS
 from bleepstore_features.access_log.plugin import Observer
 from bleepstore_features.notifications.targets import Targets
-from built_in_operations import CONFIGURATIONS, IDENTIFIED_CONFIGURATIONS, ROWS
+from built_in_operations import CONFIGURATIONS, ROWS
 
 from core.tests.s3.operation_requests import (
     ASKING,
@@ -44,8 +45,12 @@ pytestmark = pytest.mark.anyio
 
 
 PUTS = {"s3:PutObject"}
+CONFIGURATION_PUTS = [row for row in ROWS if row.name in CONFIGURATIONS and row.method == "PUT"]
+PUTS_WITH_ID = [
+    row for row in CONFIGURATION_PUTS if isinstance(CONFIGURATIONS[row.name], IdentifiedConfigurations)
+]
 GUARDS: dict[str, set[str]] = {
-    **{c.name: {c.rows[1].permission.action} for c in (*CONFIGURATIONS, *IDENTIFIED_CONFIGURATIONS)},
+    **{CONFIGURATIONS[row.name].name: {row.permission.action} for row in CONFIGURATION_PUTS},
     "policy": {"s3:PutBucketPolicy", "s3:DeleteBucketPolicy"},
     "tagging": {"s3:PutBucketTagging", "s3:TagResource", "s3:UntagResource"},
     TRACKED: {"s3:PutReplicationConfiguration", "s3:ReplicateObject", "s3:ReplicateDelete"},
@@ -149,9 +154,9 @@ class Scene:
         await self.send("PUT", Request("/{empty}"))
         await self.send("PUT", Request("/{bucket}", headers=ASKING["object lock"] if self.versions else {}))
         await self.send("PUT", Request("/{bucket}?tagging", TAGGING))
-        for configurations in IDENTIFIED_CONFIGURATIONS:  # so that they can be deleted
-            request = REQUESTS[f"Put{configurations.noun}"][0]
-            path = f"{request.path}&{configurations.name}"
+        for row in PUTS_WITH_ID:  # so that they can be deleted
+            request = REQUESTS[row.name][0]
+            path = f"{request.path}&{row.query[0]}"
             assert (await self.send("PUT", replace(request, path=path))).status == 200
         await self.send(
             "PUT", Request("/{bucket}/encrypted", "x", {"x_amz_server_side_encryption": "AES256"})

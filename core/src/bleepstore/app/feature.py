@@ -6,7 +6,7 @@ A feature is one folder. It has those of these files that it needs, and the modu
 file               content                                                      imported
 =================  ===========================================================  =======================
 ``plugin.py``      a subclass of :class:`Feature`                               by every command
-``operations.py``  ``CONFIGURATIONS``: its sub-resources of buckets             when a server starts
+``operations.py``  ``CONFIGURATION``: its sub-resource of buckets               at its first request
 ``checks.py``      validates a configuration                                    at the first Put
 ``admin_calls.py`` ``CALLS``: its calls of the admin API                        at the first admin call
 ``commands.py``    its command, or a folder with several                        when the command runs
@@ -22,12 +22,13 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Operation, Services
+from bleepstore.exchange import Exchange, Operation, Reply, Services
 from bleepstore.monitoring.replaced_code import import_at_first_use
 from bleepstore.optional.parts import PARTS
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, hookimpl
@@ -48,6 +49,23 @@ def lazy(name: str) -> Callable[..., Awaitable[Any]]:
     return call
 
 
+def _configuration_rows(feature: str, load: Callable[[], Any]) -> Iterable[Operation]:
+    """The kernel's rows for a feature, with the handlers of the configuration that ``load`` returns."""
+    from bleepstore.s3.unimplemented import FALLBACK_ROWS  # commands do not need it
+
+    async def answer(verb: str, x: Exchange) -> Reply:
+        reply: Reply = await getattr(load(), verb)(x)
+        return reply
+
+    subresources = PARTS[feature].subresources if feature in PARTS else ()
+    rows = []
+    for row in FALLBACK_ROWS:
+        if row.query[0] in subresources:
+            verb = "list" if row.name.startswith("List") else row.method.lower()
+            rows.append(replace(row, handler=partial(answer, verb)))
+    return rows
+
+
 class Feature:
     """The plugin of a feature. A subclass sets the attributes, and may implement further hooks."""
 
@@ -62,7 +80,7 @@ class Feature:
 
     @hookimpl
     def bleepstore_operations(self) -> Iterable[Operation]:
-        return [row for configuration in self.configurations() for row in configuration.rows]
+        return _configuration_rows(self.name, self.configuration)
 
     @hookimpl
     def bleepstore_admin_calls(self) -> Iterable[CallSpec]:
@@ -73,9 +91,9 @@ class Feature:
         module = self._module("metrics")
         return (lazy(f"{module}.families"),) if module else ()
 
-    def configurations(self) -> Sequence[Any]:
-        """Objects of ``Configuration`` or ``IdentifiedConfigurations``."""
-        return self._read("operations", "CONFIGURATIONS")
+    def configuration(self) -> Any:
+        """The ``Configuration`` or ``IdentifiedConfigurations`` of a feature that has a sub-resource."""
+        return import_at_first_use(f"{self._package}.operations").CONFIGURATION
 
     def task(self, run: Callable[[Services], Awaitable[None]]) -> BackgroundTask:
         """A background task that calls ``run`` as soon as a bucket has one of its documents."""
@@ -103,8 +121,12 @@ class Feature:
         """The plugin that is registered instead if ``plugins.disabled`` names this one."""
         return DisabledFeature(self)
 
+    @property
+    def _package(self) -> str:
+        return type(self).__module__.rpartition(".")[0]
+
     def _module(self, file: str) -> str | None:
-        name = f"{type(self).__module__.rpartition('.')[0]}.{file}"
+        name = f"{self._package}.{file}"
         return name if find_spec(name) else None
 
     def _read(self, file: str, attribute: str) -> Sequence[Any]:
@@ -127,7 +149,10 @@ class DisabledFeature:
 
     @hookimpl
     def bleepstore_operations(self) -> Iterable[Operation]:
-        return [row for one in self.feature.configurations() for row in one.without_put(self.refusal).rows]
+        return _configuration_rows(self.feature.name, self._configuration)
+
+    def _configuration(self) -> Any:
+        return self.feature.configuration().without_put(self.refusal)
 
     @hookimpl
     def bleepstore_admin_calls(self) -> Iterable[CallSpec]:

@@ -35,7 +35,7 @@ from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
 from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.upkeep.keep_deleted import NO_VERSIONS, keep_deleted
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.xml.shapes import CORSConfiguration, CORSRule
+from bleepstore.xml import shapes
 
 APPLIED = "configuration"
 """Name of the bucket's document with the applied settings, as JSON."""
@@ -232,11 +232,11 @@ def _cors(configured: BucketSettings) -> bytes | None:
     """A CORS configuration that lets pages of these origins send any request. Authorization is unchanged."""
     if not configured.cors:
         return None
-    rule = CORSRule(
+    rule = shapes.CORSRule(
         allowed_headers=("*",),
         allowed_methods=tuple(sorted(METHODS)),
         allowed_origins=configured.cors,
         expose_headers=("ETag",),
         max_age_seconds=3600,
     )
-    return xml.write(CORSConfiguration(cors_rules=(rule,)))
+    return xml.write(shapes.CORSConfiguration(cors_rules=(rule,)))

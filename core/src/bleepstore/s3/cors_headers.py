@@ -16,8 +16,7 @@ from bleepstore._values import HashableValue
 from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.xml import read
-from bleepstore.xml.shapes import CORSConfiguration, CORSRule
+from bleepstore.xml import read, shapes
 
 CORS_DOCUMENT = "cors"
 """Name of a bucket's CORS document."""
@@ -95,10 +94,10 @@ class ParsedCorsRule(HashableValue):
 @lru_cache(maxsize=256)
 def rules(document: bytes) -> tuple[ParsedCorsRule, ...]:
     """The rules of a stored document."""
-    return tuple(_compile(rule) for rule in read(CORSConfiguration, document).cors_rules)
+    return tuple(_compile(rule) for rule in read(shapes.CORSConfiguration, document).cors_rules)
 
 
-def _compile(rule: CORSRule) -> ParsedCorsRule:
+def _compile(rule: shapes.CORSRule) -> ParsedCorsRule:
     return ParsedCorsRule(
         origins=Patterns(rule.allowed_origins),
         any_origin="*" in rule.allowed_origins,

@@ -16,44 +16,12 @@ from dataclasses import replace
 from bleepstore.exchange import Load, Operation
 from bleepstore.s3 import unimplemented
 from bleepstore.s3.authorization import READ_PART, SET_HOLD, SET_RETENTION
-from bleepstore.s3.bucket.bucket_tagging import BUCKET_TAGGING
-from bleepstore.s3.bucket.cors import CORS
-from bleepstore.s3.bucket.default_encryption import BUCKET_ENCRYPTION
-from bleepstore.s3.bucket.default_storage_class import DEFAULT_STORAGE_CLASS
-from bleepstore.s3.bucket.intelligent_tiering import INTELLIGENT_TIERING_CONFIGURATIONS
-from bleepstore.s3.bucket.metrics import METRICS_CONFIGURATIONS
-from bleepstore.s3.bucket.object_lock import OBJECT_LOCK_CONFIGURATION
-from bleepstore.s3.bucket.ownership import OWNERSHIP_CONTROLS
-from bleepstore.s3.bucket.policy import BUCKET_POLICY, get_bucket_policy_status
-from bleepstore.s3.bucket.public_access_block import PUBLIC_ACCESS_BLOCK
-from bleepstore.s3.bucket.request_payment import REQUEST_PAYMENT
-from bleepstore.s3.bucket.versioning import BUCKET_VERSIONING
 from bleepstore.s3.object.get import get_object
 from bleepstore.s3.object.put import put_object
 from bleepstore.s3.router import BUCKET, OBJECT, READ, READ_ACP, SERVICE, SIGNED, WRITE, WRITE_ACP, row
 
 EXCLUDED = frozenset({"ListDirectoryBuckets", "WriteGetObjectResponse"})
 """Operations of the model without a row."""
-
-CONFIGURATIONS = (
-    CORS,
-    BUCKET_ENCRYPTION,
-    DEFAULT_STORAGE_CLASS,
-    OBJECT_LOCK_CONFIGURATION,
-    OWNERSHIP_CONTROLS,
-    BUCKET_POLICY,
-    PUBLIC_ACCESS_BLOCK,
-    REQUEST_PAYMENT,
-    BUCKET_TAGGING,
-    BUCKET_VERSIONING,
-)
-"""Sub-resources of a bucket that consist of one document."""
-
-IDENTIFIED_CONFIGURATIONS = (
-    INTELLIGENT_TIERING_CONFIGURATIONS,
-    METRICS_CONFIGURATIONS,
-)
-"""Sub-resources of a bucket that consist of many configurations with ids."""
 
 BUCKET_ROWS = (
     row(
@@ -96,8 +64,210 @@ BUCKET_ROWS = (
     ),
     row("GetBucketAcl", "GET", BUCKET, "acl", right=READ_ACP, handler="bucket.bucket_acl.get_bucket_acl"),
     row("PutBucketAcl", "PUT", BUCKET, "acl", right=WRITE_ACP, handler="bucket.bucket_acl.put_bucket_acl"),
-    row("GetBucketPolicyStatus", "GET", BUCKET, "policyStatus", handler=get_bucket_policy_status),
+    row(
+        "GetBucketPolicyStatus",
+        "GET",
+        BUCKET,
+        "policyStatus",
+        handler="bucket.policy.get_bucket_policy_status",
+    ),
 )
+
+CONFIGURATION_ROWS = (
+    row("GetBucketCors", "GET", BUCKET, "cors", action="GetBucketCORS", handler="bucket.cors:CORS.get"),
+    row("PutBucketCors", "PUT", BUCKET, "cors", action="PutBucketCORS", handler="bucket.cors:CORS.put"),
+    row(
+        "DeleteBucketCors",
+        "DELETE",
+        BUCKET,
+        "cors",
+        action="PutBucketCORS",
+        handler="bucket.cors:CORS.delete",
+    ),
+    row(
+        "GetBucketEncryption",
+        "GET",
+        BUCKET,
+        "encryption",
+        handler="bucket.default_encryption:BUCKET_ENCRYPTION.get",
+    ),
+    row(
+        "PutBucketEncryption",
+        "PUT",
+        BUCKET,
+        "encryption",
+        handler="bucket.default_encryption:BUCKET_ENCRYPTION.put",
+    ),
+    row(
+        "DeleteBucketEncryption",
+        "DELETE",
+        BUCKET,
+        "encryption",
+        handler="bucket.default_encryption:BUCKET_ENCRYPTION.delete",
+    ),
+    row(
+        "GetBucketDefaultStorageClass",
+        "GET",
+        BUCKET,
+        "default-storage-class",
+        handler="bucket.default_storage_class:DEFAULT_STORAGE_CLASS.get",
+    ),
+    row(
+        "PutBucketDefaultStorageClass",
+        "PUT",
+        BUCKET,
+        "default-storage-class",
+        handler="bucket.default_storage_class:DEFAULT_STORAGE_CLASS.put",
+    ),
+    row(
+        "GetObjectLockConfiguration",
+        "GET",
+        BUCKET,
+        "object-lock",
+        handler="bucket.object_lock:OBJECT_LOCK_CONFIGURATION.get",
+    ),
+    row(
+        "PutObjectLockConfiguration",
+        "PUT",
+        BUCKET,
+        "object-lock",
+        handler="bucket.object_lock:OBJECT_LOCK_CONFIGURATION.put",
+    ),
+    row(
+        "GetBucketOwnershipControls",
+        "GET",
+        BUCKET,
+        "ownershipControls",
+        handler="bucket.ownership:OWNERSHIP_CONTROLS.get",
+    ),
+    row(
+        "PutBucketOwnershipControls",
+        "PUT",
+        BUCKET,
+        "ownershipControls",
+        handler="bucket.ownership:OWNERSHIP_CONTROLS.put",
+    ),
+    row(
+        "DeleteBucketOwnershipControls",
+        "DELETE",
+        BUCKET,
+        "ownershipControls",
+        handler="bucket.ownership:OWNERSHIP_CONTROLS.delete",
+    ),
+    row("GetBucketPolicy", "GET", BUCKET, "policy", handler="bucket.policy:BUCKET_POLICY.get"),
+    row("PutBucketPolicy", "PUT", BUCKET, "policy", handler="bucket.policy:BUCKET_POLICY.put"),
+    row("DeleteBucketPolicy", "DELETE", BUCKET, "policy", handler="bucket.policy:BUCKET_POLICY.delete"),
+    row(
+        "GetPublicAccessBlock",
+        "GET",
+        BUCKET,
+        "publicAccessBlock",
+        handler="bucket.public_access_block:PUBLIC_ACCESS_BLOCK.get",
+    ),
+    row(
+        "PutPublicAccessBlock",
+        "PUT",
+        BUCKET,
+        "publicAccessBlock",
+        handler="bucket.public_access_block:PUBLIC_ACCESS_BLOCK.put",
+    ),
+    row(
+        "DeletePublicAccessBlock",
+        "DELETE",
+        BUCKET,
+        "publicAccessBlock",
+        handler="bucket.public_access_block:PUBLIC_ACCESS_BLOCK.delete",
+    ),
+    row(
+        "GetBucketRequestPayment",
+        "GET",
+        BUCKET,
+        "requestPayment",
+        handler="bucket.request_payment:REQUEST_PAYMENT.get",
+    ),
+    row(
+        "PutBucketRequestPayment",
+        "PUT",
+        BUCKET,
+        "requestPayment",
+        handler="bucket.request_payment:REQUEST_PAYMENT.put",
+    ),
+    row("GetBucketTagging", "GET", BUCKET, "tagging", handler="bucket.bucket_tagging:BUCKET_TAGGING.get"),
+    row("PutBucketTagging", "PUT", BUCKET, "tagging", handler="bucket.bucket_tagging:BUCKET_TAGGING.put"),
+    row(
+        "DeleteBucketTagging",
+        "DELETE",
+        BUCKET,
+        "tagging",
+        action="PutBucketTagging",
+        handler="bucket.bucket_tagging:BUCKET_TAGGING.delete",
+    ),
+    row(
+        "GetBucketVersioning", "GET", BUCKET, "versioning", handler="bucket.versioning:BUCKET_VERSIONING.get"
+    ),
+    row(
+        "PutBucketVersioning", "PUT", BUCKET, "versioning", handler="bucket.versioning:BUCKET_VERSIONING.put"
+    ),
+    row(
+        "GetBucketIntelligentTieringConfiguration",
+        "GET",
+        BUCKET,
+        "intelligent-tiering",
+        "id",
+        handler="bucket.intelligent_tiering:INTELLIGENT_TIERING_CONFIGURATIONS.get",
+    ),
+    row(
+        "PutBucketIntelligentTieringConfiguration",
+        "PUT",
+        BUCKET,
+        "intelligent-tiering",
+        handler="bucket.intelligent_tiering:INTELLIGENT_TIERING_CONFIGURATIONS.put",
+    ),
+    row(
+        "ListBucketIntelligentTieringConfigurations",
+        "GET",
+        BUCKET,
+        "intelligent-tiering",
+        handler="bucket.intelligent_tiering:INTELLIGENT_TIERING_CONFIGURATIONS.list",
+    ),
+    row(
+        "DeleteBucketIntelligentTieringConfiguration",
+        "DELETE",
+        BUCKET,
+        "intelligent-tiering",
+        handler="bucket.intelligent_tiering:INTELLIGENT_TIERING_CONFIGURATIONS.delete",
+    ),
+    row(
+        "GetBucketMetricsConfiguration",
+        "GET",
+        BUCKET,
+        "metrics",
+        "id",
+        handler="bucket.metrics:METRICS_CONFIGURATIONS.get",
+    ),
+    row(
+        "PutBucketMetricsConfiguration",
+        "PUT",
+        BUCKET,
+        "metrics",
+        handler="bucket.metrics:METRICS_CONFIGURATIONS.put",
+    ),
+    row(
+        "ListBucketMetricsConfigurations",
+        "GET",
+        BUCKET,
+        "metrics",
+        handler="bucket.metrics:METRICS_CONFIGURATIONS.list",
+    ),
+    row(
+        "DeleteBucketMetricsConfiguration",
+        "DELETE",
+        BUCKET,
+        "metrics",
+        handler="bucket.metrics:METRICS_CONFIGURATIONS.delete",
+    ),
+)
+"""Sub-resources of a bucket that consist of one document, or of many configurations with ids."""
 
 READ_ROWS = (
     row("GetObject", "GET", OBJECT, right=READ, data=True, handler=get_object),
@@ -295,8 +465,7 @@ UPLOAD_ROWS = (
 
 ROWS: tuple[Operation, ...] = (
     *BUCKET_ROWS,
-    *(row for configuration in CONFIGURATIONS for row in configuration.rows),
-    *(row for configurations in IDENTIFIED_CONFIGURATIONS for row in configurations.rows),
+    *CONFIGURATION_ROWS,
     *READ_ROWS,
     *OBJECT_ROWS,
     *UPLOAD_ROWS,

@@ -15,7 +15,7 @@ from urllib.parse import quote, unquote
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.http.headers import percent_decode
-from bleepstore.xml.shapes import Tag, Tagging
+from bleepstore.xml import shapes
 
 MAX_OBJECT_TAGS = 10
 MAX_BUCKET_TAGS = 50
@@ -49,14 +49,14 @@ def tags_from_header(value: str | None) -> bytes | None:
     return _encode(pairs)
 
 
-def object_tags(tags: Iterable[Tag]) -> bytes | None:
+def object_tags(tags: Iterable[shapes.Tag]) -> bytes | None:
     """The stored form of an object's tags. Raises S3Error InvalidTag, BadRequest (too many)."""
     pairs = _pairs(tags)
     check_object_tags(pairs)
     return _encode(pairs)
 
 
-def bucket_tags(tags: Iterable[Tag]) -> bytes | None:
+def bucket_tags(tags: Iterable[shapes.Tag]) -> bytes | None:
     """The stored form of a bucket's tags. Raises S3Error InvalidTag, BadRequest (too many)."""
     pairs = _pairs(tags)
     if len(pairs) > MAX_BUCKET_TAGS:
@@ -84,9 +84,11 @@ def tag_pairs(document: bytes | None) -> list[Pair]:
     return [(unquote(key), unquote(value)) for key, _, value in parts]
 
 
-def tagging(document: bytes | None) -> Tagging:
+def tagging(document: bytes | None) -> shapes.Tagging:
     """Stored tags as the XML document of GetObjectTagging and GetBucketTagging."""
-    return Tagging(tag_set=tuple(Tag(key=key, value=value) for key, value in tag_pairs(document)))
+    return shapes.Tagging(
+        tag_set=tuple(shapes.Tag(key=key, value=value) for key, value in tag_pairs(document))
+    )
 
 
 def _encode(pairs: list[Pair]) -> bytes | None:
@@ -94,7 +96,7 @@ def _encode(pairs: list[Pair]) -> bytes | None:
     return text.encode() or None
 
 
-def _pairs(tags: Iterable[Tag]) -> list[Pair]:
+def _pairs(tags: Iterable[shapes.Tag]) -> list[Pair]:
     return [(tag.key or "", tag.value or "") for tag in tags]
 
 

@@ -7,7 +7,7 @@ from functools import lru_cache
 from itertools import islice
 from urllib.parse import parse_qsl
 
-from bleepstore.xml.shapes import AnalyticsFilter, MetricsFilter
+from bleepstore.xml import shapes
 
 MAX_TAGS = 10
 """An object has no more. The header of a refused request can have thousands."""
@@ -23,9 +23,9 @@ def _pairs(tags: str) -> frozenset[tuple[str, str]]:
 class ObjectFilter:
     """Matches objects that have the prefix and all tags. Without a filter, all objects match."""
 
-    def __init__(self, filter: AnalyticsFilter | MetricsFilter | None) -> None:
+    def __init__(self, filter: shapes.AnalyticsFilter | shapes.MetricsFilter | None) -> None:
         several = None if filter is None else filter.and_
-        self.prefix = (several or filter or AnalyticsFilter()).prefix or ""
+        self.prefix = (several or filter or shapes.AnalyticsFilter()).prefix or ""
         tags = () if several is None else several.tags
         if filter is not None and filter.tag is not None:
             tags = (filter.tag,)

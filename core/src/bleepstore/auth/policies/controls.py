@@ -6,7 +6,7 @@ https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-publi
 
 from __future__ import annotations
 
-from functools import lru_cache
+from functools import cache, lru_cache
 
 from bleepstore import xml
 from bleepstore.auth.policies import acl
@@ -15,7 +15,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
 from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import BucketRecord
-from bleepstore.xml.shapes import AccessControlPolicy, PublicAccessBlockConfiguration
+from bleepstore.xml import shapes
 
 OWNERSHIP = "ownership"
 PUBLIC_ACCESS = "public-access"
@@ -31,8 +31,6 @@ ENFORCED = "BucketOwnerEnforced"
 """All objects belong to the owner of the bucket, and ACLs grant nothing. ``auth.acls: disabled`` sets this
 for all buckets, and so does a dialect without ACLs."""
 OWNERSHIPS = (PREFERRED, WRITER, ENFORCED)
-
-_OPEN = PublicAccessBlockConfiguration()
 
 
 def are_acls_disabled(services: Services) -> bool:
@@ -50,17 +48,22 @@ async def ownership(services: Services, bucket: BucketRecord) -> str:
     return WRITER if stored is None else stored.decode()
 
 
-async def public_access(services: Services, bucket: BucketRecord) -> PublicAccessBlockConfiguration:
+async def public_access(services: Services, bucket: BucketRecord) -> shapes.PublicAccessBlockConfiguration:
     """The Block Public Access settings of a bucket. By default nothing is blocked."""
     if PUBLIC_ACCESS not in bucket.documents:
-        return _OPEN
+        return _nothing_blocked()
     stored = await services.metadata.bucket_document(bucket.id, PUBLIC_ACCESS)
-    return _OPEN if stored is None else _read(stored)
+    return _nothing_blocked() if stored is None else _read(stored)
+
+
+@cache
+def _nothing_blocked() -> shapes.PublicAccessBlockConfiguration:
+    return shapes.PublicAccessBlockConfiguration()
 
 
 @lru_cache(maxsize=16)  # there are sixteen combinations
-def _read(stored: bytes) -> PublicAccessBlockConfiguration:
-    return xml.read(PublicAccessBlockConfiguration, stored)
+def _read(stored: bytes) -> shapes.PublicAccessBlockConfiguration:
+    return xml.read(shapes.PublicAccessBlockConfiguration, stored)
 
 
 # --- ACLs -----------------------------------------------------------------------------------------
@@ -78,7 +81,7 @@ async def reject_public_acl(x: Exchange, stored: bytes | None) -> None:
         raise access_denied("the bucket's public access block refuses public ACLs (BlockPublicAcls)")
 
 
-async def acl_document(x: Exchange, stored: bytes | None, owner: str) -> AccessControlPolicy:
+async def acl_document(x: Exchange, stored: bytes | None, owner: str) -> shapes.AccessControlPolicy:
     """The ACL of the bucket or of an object, as it is in effect now."""
     disabled = await ownership(x.services, x.loaded_bucket) == ENFORCED
     shown = acl.private(x.loaded_bucket.owner) if disabled else acl.effective(stored, owner)
@@ -129,12 +132,12 @@ def _require_private(x: Exchange, body: bytes) -> None:
         raise S3Error("NotImplemented", message)
 
 
-def _read_document(body: bytes) -> AccessControlPolicy:
+def _read_document(body: bytes) -> shapes.AccessControlPolicy:
     if not body:
         message = "Your request was missing a required header"
         raise S3Error("MissingSecurityHeader", message, MissingHeaderName="x-amz-acl")
     try:
-        return xml.read(AccessControlPolicy, body)
+        return xml.read(shapes.AccessControlPolicy, body)
     except S3Error as error:
         raise S3Error("MalformedACLError") from error
 

@@ -16,14 +16,10 @@ async def _check(x: Exchange, document: Tagging) -> bytes | None:
 
 
 BUCKET_TAGGING = Configuration(
-    noun="BucketTagging",
-    query="tagging",
     name="tagging",
     shape=Tagging,
     absent="NoSuchTagSet",
     check=_check,
     show=lambda x, stored: None if stored is None else tagging(stored),
-    deletes=True,
     put_status=204,
-    action="BucketTagging",
 )

@@ -3,18 +3,16 @@
 Example::
 
     REQUEST_PAYMENT = Configuration(
-        noun="BucketRequestPayment",
-        query="requestPayment",
         name=REQUESTER_PAYS,
         shape=RequestPaymentConfiguration,
         absent=RequestPaymentConfiguration(payer="BucketOwner"),
         check=_check,
     )
 
-This creates GetBucketRequestPayment and PutBucketRequestPayment with their rows. To generate the shape, add
-its document to ``tools/xml_shapes.py`` and run ``make schemas``. Then add the declaration to
-``CONFIGURATIONS`` in :mod:`bleepstore.s3.table` or in ``operations.py`` of its feature. Remove its rows from
-:mod:`bleepstore.s3.unimplemented`, unless it belongs to a feature. Describe both operations in
+Its methods ``get``, ``put`` and ``delete`` are the handlers. To generate the shape, add its document to
+``tools/xml_shapes.py`` and run ``make schemas``. Then move its rows from :mod:`bleepstore.s3.unimplemented`
+to ``CONFIGURATION_ROWS`` in :mod:`bleepstore.s3.table`. A feature leaves the rows where they are, and has the
+declaration as ``CONFIGURATION`` in its ``operations.py``. Describe the operations in
 ``specs/s3-bucket-operations.md``. Other code reads the document with :meth:`Configuration.stored`.
 """
 
@@ -27,11 +25,10 @@ from typing import Any
 from bleepstore import xml
 from bleepstore._values import HashableValue
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, Operation, Reply
+from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.s3.documents import XML_TYPE, document, read_text, translate_dialect
 from bleepstore.s3.minio_calls import follows_minio
-from bleepstore.s3.router import BUCKET, row
 from bleepstore.xml.document_reader import Extensions
 
 
@@ -46,10 +43,6 @@ async def put_bucket_document(x: Exchange, name: str, body: bytes | None) -> Non
 class Configuration(HashableValue):
     """The document and its operations."""
 
-    noun: str
-    """The names of the operations without Get, Put and Delete."""
-    query: str
-    """The query parameter of the sub-resource."""
     name: str
     """The name of the document in the metadata of the bucket."""
     shape: type | None
@@ -70,14 +63,7 @@ class Configuration(HashableValue):
     """Whether a Put needs Content-MD5 or a checksum."""
     long: bool = False
     """Whether the document may be longer than others: see :func:`read_document`."""
-    deletes: bool = False
-    """Whether there is a Delete operation."""
     put_status: int = 200
-    action: str | None = None
-    """The IAM actions without Get and Put, if they differ from the noun. Delete then needs the action of
-    Put."""
-    old_noun: str | None = None
-    """The noun in an older version of the API. The Delete operation still has it."""
 
     async def stored(self, x: Exchange) -> bytes | None:
         """The stored document of the requested bucket."""
@@ -120,23 +106,10 @@ class Configuration(HashableValue):
 
     def without_put(self, refusal: Callable[[], S3Error]) -> Configuration:
         """Refuse Put for a disabled feature. If there is no Delete, an empty document still deletes."""
+        has_empty_document = not isinstance(self.absent, str)
 
         async def check(x: Exchange, requested: Any) -> None:
-            if self.deletes or xml.write(requested) != xml.write(self.absent):
+            if not has_empty_document or xml.write(requested) != xml.write(self.absent):
                 raise refusal()
 
         return replace(self, check=check)
-
-    @property
-    def rows(self) -> tuple[Operation, ...]:
-        read = None if self.action is None else f"Get{self.action}"
-        change = None if self.action is None else f"Put{self.action}"
-        get, put = ((f"{verb}{self.old_noun}",) if self.old_noun else () for verb in ("Get", "Put"))
-        rows = (
-            row(f"Get{self.noun}", "GET", BUCKET, self.query, action=read, handler=self.get, aliases=get),
-            row(f"Put{self.noun}", "PUT", BUCKET, self.query, action=change, handler=self.put, aliases=put),
-        )
-        if not self.deletes:
-            return rows
-        delete = row(f"Delete{self.noun}", "DELETE", BUCKET, self.query, action=change, handler=self.delete)
-        return (*rows, replace(delete, name=f"Delete{self.old_noun or self.noun}"))

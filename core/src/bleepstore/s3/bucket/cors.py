@@ -55,12 +55,8 @@ def _check(rule: CORSRule) -> None:
 
 
 CORS = Configuration(
-    noun="BucketCors",
-    query="cors",
     name=CORS_DOCUMENT,
     shape=CORSConfiguration,
     absent="NoSuchCORSConfiguration",
     check=_check_all,
-    deletes=True,
-    action="BucketCORS",
 )

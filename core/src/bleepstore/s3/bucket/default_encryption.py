@@ -73,14 +73,10 @@ def _show(x: Exchange, stored: bytes | None) -> ServerSideEncryptionConfiguratio
 
 
 BUCKET_ENCRYPTION = Configuration(
-    noun="BucketEncryption",
-    query="encryption",
     name=ENCRYPTION,
     shape=ServerSideEncryptionConfiguration,
     absent="ServerSideEncryptionConfigurationNotFoundError",
     check=_check,
     show=_show,
     skipped=(),
-    deletes=True,
-    action="EncryptionConfiguration",
 )

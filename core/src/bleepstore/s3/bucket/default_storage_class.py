@@ -25,8 +25,6 @@ def _show(x: Exchange, stored: bytes | None) -> DefaultStorageClassConfiguration
 
 
 DEFAULT_STORAGE_CLASS = Configuration(
-    noun="BucketDefaultStorageClass",
-    query="default-storage-class",
     name=TIERING_BY_DEFAULT,
     shape=DefaultStorageClassConfiguration,
     absent=DefaultStorageClassConfiguration(default_storage_class="STANDARD"),

@@ -3,14 +3,13 @@
 Example::
 
     INVENTORY_CONFIGURATIONS = IdentifiedConfigurations(
-        noun="BucketInventoryConfiguration",
         name=INVENTORY,
         shape=InventoryConfiguration,
         listing=ListInventoryConfigurationsResult,
         check=_check,
     )
 
-This creates the operations Put, Get, List and Delete with their rows. The other steps are those of
+Its methods ``put``, ``get``, ``list`` and ``delete`` are the handlers. The other steps are those of
 :mod:`bleepstore.s3.bucket.configuration`. Code that applies the configurations reads them with
 :func:`bleepstore.xml.configuration_set.configurations`.
 """
@@ -24,12 +23,11 @@ from typing import Any
 
 from bleepstore._values import HashableValue
 from bleepstore.errors import S3Error, invalid_argument
-from bleepstore.exchange import Exchange, Operation, Reply
+from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import PutBucketDocument, digest
 from bleepstore.s3.documents import XML_TYPE, document, read_document
 from bleepstore.s3.listing.paging import make_token, read_token
-from bleepstore.s3.router import BUCKET, row
 from bleepstore.turns import next_turn
 from bleepstore.xml import Fragment
 from bleepstore.xml.configuration_set import dump, element, load
@@ -50,8 +48,6 @@ _is_id = re.compile(r"[A-Za-z0-9._-]{1,64}").fullmatch
 class IdentifiedConfigurations(HashableValue):
     """The configurations and their operations."""
 
-    noun: str
-    """The names of the operations without Get, Put, List and Delete."""
     name: str
     """The query parameter of the sub-resource, and the name of the document in the metadata of the bucket."""
     shape: type
@@ -150,16 +146,6 @@ class IdentifiedConfigurations(HashableValue):
             raise refusal()
 
         return replace(self, check=check)
-
-    @property
-    def rows(self) -> tuple[Operation, ...]:
-        query = self.name
-        return (
-            row(f"Get{self.noun}", "GET", BUCKET, query, "id", handler=self.get),
-            row(f"Put{self.noun}", "PUT", BUCKET, query, handler=self.put),
-            row(f"List{self.noun}s", "GET", BUCKET, query, handler=self.list),
-            row(f"Delete{self.noun}", "DELETE", BUCKET, query, handler=self.delete),
-        )
 
 
 def _requested_id(x: Exchange) -> str:

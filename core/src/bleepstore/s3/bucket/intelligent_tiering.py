@@ -39,7 +39,6 @@ async def _check(x: Exchange, requested: IntelligentTieringConfiguration) -> Non
 
 
 INTELLIGENT_TIERING_CONFIGURATIONS = IdentifiedConfigurations(
-    noun="BucketIntelligentTieringConfiguration",
     name=INTELLIGENT_TIERING,
     shape=IntelligentTieringConfiguration,
     listing=ListBucketIntelligentTieringConfigurationsOutput,

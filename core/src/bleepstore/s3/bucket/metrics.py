@@ -23,7 +23,6 @@ async def _check(x: Exchange, requested: MetricsConfiguration) -> None:
 
 
 METRICS_CONFIGURATIONS = IdentifiedConfigurations(
-    noun="BucketMetricsConfiguration",
     name=METRICS,
     shape=MetricsConfiguration,
     listing=ListMetricsConfigurationsResult,

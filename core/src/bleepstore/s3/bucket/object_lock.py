@@ -63,8 +63,6 @@ def _show(x: Exchange, stored: bytes | None) -> shapes.ObjectLockConfiguration |
 
 
 OBJECT_LOCK_CONFIGURATION = Configuration(
-    noun="ObjectLockConfiguration",
-    query="object-lock",
     name=OBJECT_LOCK,
     shape=shapes.ObjectLockConfiguration,
     absent="ObjectLockConfigurationNotFoundError",

@@ -38,13 +38,10 @@ def _show(x: Exchange, stored: bytes | None) -> OwnershipControls | None:
 
 
 OWNERSHIP_CONTROLS = Configuration(
-    noun="BucketOwnershipControls",
-    query="ownershipControls",
     name=OWNERSHIP,
     shape=OwnershipControls,
     absent="OwnershipControlsNotFoundError",
     check=_check,
     show=_show,
     skipped=(),
-    deletes=True,
 )

@@ -80,13 +80,10 @@ async def _check(x: Exchange, body: bytes) -> bytes:
 
 
 BUCKET_POLICY = _BucketPolicy(
-    noun="BucketPolicy",
-    query="policy",
     name=POLICY,
     shape=None,
     absent="NoSuchBucketPolicy",
     check=_check,
-    deletes=True,
     put_status=204,
 )
 

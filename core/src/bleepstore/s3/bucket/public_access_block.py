@@ -22,12 +22,9 @@ async def _check(x: Exchange, block: PublicAccessBlockConfiguration) -> PublicAc
 
 
 PUBLIC_ACCESS_BLOCK = Configuration(
-    noun="PublicAccessBlock",
-    query="publicAccessBlock",
     name=PUBLIC_ACCESS,
     shape=PublicAccessBlockConfiguration,
     absent="NoSuchPublicAccessBlockConfiguration",
     check=_check,
     skipped=(),
-    deletes=True,
 )

@@ -23,8 +23,6 @@ async def _check(x: Exchange, requested: RequestPaymentConfiguration) -> Request
 
 
 REQUEST_PAYMENT = Configuration(
-    noun="BucketRequestPayment",
-    query="requestPayment",
     name=REQUESTER_PAYS,
     shape=RequestPaymentConfiguration,
     absent=RequestPaymentConfiguration(payer=OWNER),

@@ -41,8 +41,6 @@ def _show(x: Exchange, stored: bytes | None) -> VersioningConfiguration | None:
 
 
 BUCKET_VERSIONING = _BucketVersioning(
-    noun="BucketVersioning",
-    query="versioning",
     name=VERSIONING,
     shape=VersioningConfiguration,
     absent=VersioningConfiguration(),

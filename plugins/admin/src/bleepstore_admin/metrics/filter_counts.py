@@ -20,10 +20,9 @@ from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataUnavailable
 from bleepstore.shares import even_part
 from bleepstore.turns import in_turns, next_turn
-from bleepstore.xml import read
+from bleepstore.xml import read, shapes
 from bleepstore.xml.configuration_set import METRICS, load
 from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
-from bleepstore.xml.shapes import MetricsConfiguration
 
 MAX_FILTERS = 1000
 """Maximum number of counted configurations in all buckets. Each account keeps the configurations that had the
@@ -60,7 +59,7 @@ class Filters:
 async def _read_filters(document: bytes | None) -> Filters:
     filters = {}
     async for id, text in in_turns(load(document).items()):
-        filters[id] = ObjectFilter(read(MetricsConfiguration, text.encode()).filter)
+        filters[id] = ObjectFilter(read(shapes.MetricsConfiguration, text.encode()).filter)
     return Filters(filters, hash(document))
 
 

@@ -6,14 +6,10 @@ from bleepstore.xml.shapes import BucketLoggingStatus
 
 from bleepstore_features.access_log import LOGGING
 
-CONFIGURATIONS = (
-    Configuration(
-        noun="BucketLogging",
-        query="logging",
-        name=LOGGING,
-        shape=BucketLoggingStatus,
-        absent=BucketLoggingStatus(),
-        skipped=(),  # if a misspelled element were ignored, the log would be off
-        check=lazy("bleepstore_features.access_log.checks.check"),
-    ),
+CONFIGURATION = Configuration(
+    name=LOGGING,
+    shape=BucketLoggingStatus,
+    absent=BucketLoggingStatus(),
+    skipped=(),  # if a misspelled element were ignored, the log would be off
+    check=lazy("bleepstore_features.access_log.checks.check"),
 )

@@ -6,12 +6,9 @@ from bleepstore.xml.shapes import AnalyticsConfiguration, ListBucketAnalyticsCon
 
 from bleepstore_features.analytics import ANALYTICS
 
-CONFIGURATIONS = (
-    IdentifiedConfigurations(
-        noun="BucketAnalyticsConfiguration",
-        name=ANALYTICS,
-        shape=AnalyticsConfiguration,
-        listing=ListBucketAnalyticsConfigurationResult,
-        check=lazy("bleepstore_features.analytics.checks.check"),
-    ),
+CONFIGURATION = IdentifiedConfigurations(
+    name=ANALYTICS,
+    shape=AnalyticsConfiguration,
+    listing=ListBucketAnalyticsConfigurationResult,
+    check=lazy("bleepstore_features.analytics.checks.check"),
 )

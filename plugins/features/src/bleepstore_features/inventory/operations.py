@@ -6,12 +6,9 @@ from bleepstore.xml.shapes import InventoryConfiguration, ListInventoryConfigura
 
 from bleepstore_features.inventory import INVENTORY
 
-CONFIGURATIONS = (
-    IdentifiedConfigurations(
-        noun="BucketInventoryConfiguration",
-        name=INVENTORY,
-        shape=InventoryConfiguration,
-        listing=ListInventoryConfigurationsResult,
-        check=lazy("bleepstore_features.inventory.checks.check"),
-    ),
+CONFIGURATION = IdentifiedConfigurations(
+    name=INVENTORY,
+    shape=InventoryConfiguration,
+    listing=ListInventoryConfigurationsResult,
+    check=lazy("bleepstore_features.inventory.checks.check"),
 )

@@ -85,15 +85,9 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
     return _minimum(x).encode() + b"\n" + text
 
 
-CONFIGURATIONS = (
-    _BucketLifecycle(
-        old_noun="BucketLifecycle",
-        noun="BucketLifecycleConfiguration",
-        query="lifecycle",
-        name=LIFECYCLE,
-        shape=LifecycleConfiguration,
-        absent="NoSuchLifecycleConfiguration",
-        check=_check,
-        deletes=True,
-    ),
+CONFIGURATION = _BucketLifecycle(
+    name=LIFECYCLE,
+    shape=LifecycleConfiguration,
+    absent="NoSuchLifecycleConfiguration",
+    check=_check,
 )

@@ -5,18 +5,13 @@ from bleepstore.events import NOTIFICATION
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml.shapes import NotificationConfiguration
 
-CONFIGURATIONS = (
-    Configuration(
-        noun="BucketNotificationConfiguration",
-        old_noun="BucketNotification",
-        query="notification",
-        name=NOTIFICATION,
-        shape=NotificationConfiguration,
-        absent=NotificationConfiguration(),
-        digest=False,
-        # If a misspelled filter were ignored, the target would receive the events of all objects.
-        # InvocationRole is an element of an older version of the API.
-        skipped=("InvocationRole",),
-        check=lazy("bleepstore_features.notifications.checks.check"),
-    ),
+CONFIGURATION = Configuration(
+    name=NOTIFICATION,
+    shape=NotificationConfiguration,
+    absent=NotificationConfiguration(),
+    digest=False,
+    # If a misspelled filter were ignored, the target would receive the events of all objects.
+    # InvocationRole is an element of an older version of the API.
+    skipped=("InvocationRole",),
+    check=lazy("bleepstore_features.notifications.checks.check"),
 )

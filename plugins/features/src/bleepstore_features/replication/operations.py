@@ -5,17 +5,12 @@ from bleepstore.metadata.replication import REPLICATION
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml.shapes import ReplicationConfiguration
 
-CONFIGURATIONS = (
-    Configuration(
-        noun="BucketReplication",
-        query="replication",
-        name=REPLICATION,
-        shape=ReplicationConfiguration,
-        absent="ReplicationConfigurationNotFoundError",
-        deletes=True,
-        long=True,
-        skipped=(),  # if a misspelled filter were ignored, all objects would leave the server
-        extensions={"DeleteReplication": ("", "Disabled")},  # minio-go sends it in each rule
-        check=lazy("bleepstore_features.replication.checks.check"),
-    ),
+CONFIGURATION = Configuration(
+    name=REPLICATION,
+    shape=ReplicationConfiguration,
+    absent="ReplicationConfigurationNotFoundError",
+    long=True,
+    skipped=(),  # if a misspelled filter were ignored, all objects would leave the server
+    extensions={"DeleteReplication": ("", "Disabled")},  # minio-go sends it in each rule
+    check=lazy("bleepstore_features.replication.checks.check"),
 )

@@ -5,12 +5,9 @@ from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml.shapes import WebsiteConfiguration
 
 WEBSITE = Configuration(
-    noun="BucketWebsite",
-    query="website",
     name="website",
     shape=WebsiteConfiguration,
     absent="NoSuchWebsiteConfiguration",
-    deletes=True,
     check=lazy("bleepstore_features.websites.checks.check"),
 )
-CONFIGURATIONS = (WEBSITE,)
+CONFIGURATION = WEBSITE
