@@ -114,6 +114,9 @@ class Checkpoints:
         self._connection = connect(path, read_only=False)
         self._connection.execute("PRAGMA synchronous = NORMAL")  # a checkpoint syncs the database
         self._connection.execute("PRAGMA checkpoint_fullfsync = ON")
+        # A checkpoint copies pages without the cache, for which SQLite would reserve twenty pages.
+        self._connection.execute("PRAGMA cache_size = 2")
+        self._connection.execute("PRAGMA shrink_memory")
         self._note = FoldedNote(path)
         self._commits = 0
         self._folded = 0

@@ -22,6 +22,7 @@ import os
 import secrets
 import sqlite3
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from time import monotonic
 from typing import IO, Any
@@ -396,11 +397,8 @@ class SqliteEngine(SqliteReads):
 
     async def _shrink(self) -> None:
         """Return free pages to the disk while this process is the writer."""
-        connection = connect(self._path, read_only=False)
-        try:
-            await Shrinking(self._path, connection, self.apply).run()
-        finally:
-            connection.close()
+        connect_writer = partial(connect, self._path, read_only=False)
+        await Shrinking(self._path, self._reader.few_rows, connect_writer, self.apply).run()
 
     async def apply(self, command: Command) -> Any:
         submitted = monotonic()

@@ -13,9 +13,11 @@ import logging
 import shutil
 import sqlite3
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
+from typing import Any
 
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
 from bleepstore.metadata.commands import Command
@@ -33,6 +35,8 @@ ROOMY = 4
 """A disk has free space if at least one part in this many is free."""
 FEW_PAGES = 4096
 """With at most this many used pages, a complete rebuild takes less time than the steps."""
+INCREMENTAL = 2
+"""The value of ``PRAGMA auto_vacuum`` if the database can be shrunk without a rebuild."""
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -61,28 +65,32 @@ def free_pages(connection: sqlite3.Connection) -> int:
     return int(connection.execute("PRAGMA freelist_count").fetchone()[0])
 
 
-def is_shrinkable(connection: sqlite3.Connection) -> bool:
-    """Whether the database can be shrunk without a rebuild."""
-    return bool(connection.execute("PRAGMA auto_vacuum").fetchone()[0] == 2)
-
-
 class Shrinking:
     """Returns the free pages above ``SPARE_PAGES`` to the disk, while this process has the writer role."""
 
-    def __init__(self, path: Path, connection: sqlite3.Connection, apply: Callable[..., Awaitable[int]]):
-        """``connection`` can write, and nothing else uses it. ``apply`` runs a command."""
-        connection.execute("PRAGMA wal_autocheckpoint = 0")  # only ``checkpoints`` runs checkpoints
+    def __init__(
+        self,
+        path: Path,
+        query: Callable[[str, Any], list[Any]],
+        connect: Callable[[], sqlite3.Connection],
+        apply: Callable[..., Awaitable[int]],
+    ):
+        """``query`` reads with an existing connection, because each further one takes 0.3 MB.
+
+        ``connect`` opens a connection that can write, for a rebuild. ``apply`` runs a command.
+        """
         self._path = path
-        self._connection = connection
+        self._query = query
+        self._connect = connect
         self._apply = apply
 
     async def run(self) -> None:
         """Runs until it is cancelled."""
         checks = 0  # since pages were returned, while the file still has them
-        while is_shrinkable(self._connection):
+        while self._pragma("auto_vacuum") == INCREMENTAL:
             await asyncio.sleep(INTERVAL)
             try:
-                if free_pages(self._connection) > SPARE_PAGES:
+                if self._pragma("freelist_count") > SPARE_PAGES:
                     checks = 1
                     await self._shrink()
                 else:
@@ -94,14 +102,19 @@ class Shrinking:
                 log.debug("the database could not be shrunk, next attempt later: %s", error)
 
     async def _shrink(self) -> None:
-        while (free := free_pages(self._connection)) > SPARE_PAGES:
+        while (free := self._pragma("freelist_count")) > SPARE_PAGES:
             has_room = self._has_room()
-            (pages,) = self._connection.execute("PRAGMA page_count").fetchone()
+            pages = self._pragma("page_count")
             if pages - free <= FEW_PAGES and not has_room:
-                await in_thread(self._connection, self._connection.execute, "VACUUM")
+                await self._rebuild()
             else:
                 await self._apply(Shrink(id="", at=0, seconds=STEP))
                 await asyncio.sleep(STEP * REST if has_room else 0)
+
+    async def _rebuild(self) -> None:
+        with closing(self._connect()) as connection:
+            connection.execute("PRAGMA wal_autocheckpoint = 0")  # only ``checkpoints`` runs checkpoints
+            await in_thread(connection, connection.execute, "VACUUM")
 
     async def _cause_checkpoint(self) -> None:
         """A checkpoint truncates the file, and the next one runs after two transactions."""
@@ -109,10 +122,10 @@ class Shrinking:
             await self._apply(Shrink(id="", at=0, seconds=0))
 
     def _is_file_too_long(self) -> bool:
-        (size,) = self._connection.execute(
-            "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
-        ).fetchone()
-        return bool(self._path.stat().st_size > size)
+        return self._path.stat().st_size > self._pragma("page_count") * self._pragma("page_size")
+
+    def _pragma(self, name: str) -> int:
+        return int(self._query(f"PRAGMA {name}", ())[0][0])
 
     def _has_room(self) -> bool:
         disk = shutil.disk_usage(self._path.parent)
