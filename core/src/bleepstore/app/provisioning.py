@@ -33,7 +33,6 @@ from bleepstore.objects.store import ObjectStore
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
 from bleepstore.storage import NotMounted, StorageFault
-from bleepstore.upkeep.keep_deleted import NO_VERSIONS, keep_deleted
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.xml import shapes
 
@@ -67,6 +66,8 @@ def check_buckets(settings: Settings, objects: ObjectStore) -> None:
     accounts = ConfiguredAccounts(settings.auth)
     for bucket in configured_buckets(settings):
         if bucket.keep_deleted is not None and not objects.keeps_versions:
+            from bleepstore.upkeep.keep_deleted import NO_VERSIONS
+
             raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
         owner = NamedBucket.parse(bucket.name).account(accounts)
         if objects.is_watched and owner is not None and owner.id != accounts.first.id:
@@ -201,6 +202,8 @@ async def _apply(services: Services, bucket: BucketRecord, configured: BucketSet
         max_objects = configured.max_objects if "max_objects" in changed else used.max_objects
         await run(SetQuota, max_bytes=max_bytes, max_objects=max_objects)
     if "keep_deleted" in changed:
+        from bleepstore.upkeep.keep_deleted import keep_deleted
+
         time = configured.keep_deleted
         await keep_deleted(services, bucket.id, None if time is None else time // Duration.UNITS["d"])
     await run(PutBucketDocument, name=APPLIED, body=json.dumps(wanted).encode())

@@ -47,7 +47,6 @@ from bleepstore.metadata.commands import CommitObject, CommitPart
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.encryption.bucket_defaults import BucketDefaults
 from bleepstore.objects.name_rules import check_key
-from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.streams import open_object
 from bleepstore.storage import BlobMissing, StorageBackend, TokenMismatch, Unsupported
 
@@ -224,6 +223,8 @@ class ObjectStore(ABC):
             storage_class=bucket.default_storage_class,
             encryption=encryption,
         )
+        from bleepstore.objects.server_body import ServerBody
+
         body = ServerBody(content, algorithm=DEFAULT_ALGORITHM)
         origin = Origin(requester=SERVER, address=SERVER, request_id=id)
         received = await self.receive(body, NewObject(bucket, key, attributes))
@@ -300,6 +301,8 @@ class ObjectStore(ABC):
 
         Raises the errors of :meth:`open` and :meth:`receive`.
         """
+        from bleepstore.objects.server_body import ServerBody
+
         async with aclosing(self.read(source, start, length, customer_key)) as pieces:
             body = ServerBody(pieces, algorithm=algorithm, length=length)
             return await self.receive(body, target, algorithm=algorithm)

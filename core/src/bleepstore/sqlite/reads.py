@@ -52,7 +52,6 @@ from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
 from bleepstore.sqlite.checksums.seals import check, checked_rows
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.feature_reads import task_reads
-from bleepstore.sqlite.feature_reads.aged_versions import aged_versions
 from bleepstore.sqlite.feature_reads.annotation_reads import SqliteAnnotationReads
 from bleepstore.sqlite.feature_reads.copy_reads import SqliteCopyReads
 from bleepstore.sqlite.feature_reads.intact_pages import checked_page
@@ -62,7 +61,6 @@ from bleepstore.sqlite.feature_reads.replication_reads import SqliteReplicationR
 from bleepstore.sqlite.feature_reads.watch_reads import SqliteWatchReads
 from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.listings.key_ranges import KeyRange
-from bleepstore.sqlite.listings.version_listing import versions_page
 from bleepstore.sqlite.part_offsets import PartOffsets
 from bleepstore.sqlite.reader import LEVEL, Reader
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORE_BEFORE_SEQ
@@ -257,6 +255,8 @@ class SqliteReads(MetadataEngine):
     async def list_versions(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
     ) -> Listing[VersionEntry]:
+        from bleepstore.sqlite.listings.version_listing import versions_page
+
         if after[1] and (seq := self._reader.kept_seq(bucket, *after)) is not None:
             after = after[0], place_id(seq)
         return await self._reader.long(lambda db: versions_page(db, bucket, prefix, delimiter, after, limit))
@@ -373,6 +373,8 @@ class SqliteReads(MetadataEngine):
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int
     ) -> Sequence[AgedVersion]:
+        from bleepstore.sqlite.feature_reads.aged_versions import aged_versions
+
         return await aged_versions(self._reader, bucket, prefix, after, limit)
 
     async def copy_versions(self, bucket: int, file: Path, *, prefix: str = "", older: bool = False) -> bool:

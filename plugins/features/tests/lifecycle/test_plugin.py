@@ -32,7 +32,7 @@ def test_store_without_rules_and_targets_imports_neither_task_nor_clients(tmp_pa
     files = {
         file for feature, *files in modules if feature in ("lifecycle", "notifications") for file in files
     }
-    assert files == {"plugin", "operations", "settings"}
+    assert files == {"plugin", "settings"}
 
 
 @pytest.mark.anyio

@@ -19,8 +19,6 @@ from bleepstore.metadata.bucket_copies import (
 )
 from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
-from bleepstore.sqlite.feature_reads.copy_differences import differences
-from bleepstore.sqlite.feature_reads.copy_quota import check_quota
 from bleepstore.sqlite.feature_reads.intact_pages import checked_page
 from bleepstore.sqlite.listings.key_ranges import KeyRange
 from bleepstore.sqlite.reader import Reader
@@ -88,9 +86,13 @@ class SqliteCopyReads(CopyReads):
         return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
 
     async def check_quota(self, command: BeginCopy) -> None:
+        from bleepstore.sqlite.feature_reads.copy_quota import check_quota
+
         await check_quota(self._reader, command)
 
     async def differences(self, bucket: int, snapshot: int, *, prefix: str, after: str) -> Differences | None:
+        from bleepstore.sqlite.feature_reads.copy_differences import differences
+
         ranges = [
             KeyRange.of_bucket(tables, holder, prefix, after)
             for holder, tables in (

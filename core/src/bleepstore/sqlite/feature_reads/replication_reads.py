@@ -34,7 +34,6 @@ from bleepstore.metadata.replication import (
     TargetState,
 )
 from bleepstore.metadata.replication_rules import read_rules
-from bleepstore.sqlite.feature_reads import replication_lookups
 from bleepstore.sqlite.feature_reads.intact_pages import intact_rows
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import DELETED_VERSION
@@ -229,6 +228,8 @@ class SqliteReplicationReads(ReplicationReads):
     ) -> Mapping[tuple[str, int], Standing]:
         async for key, seq in in_turns(versions):
             self._check(("history", *_ENTRIES), bucket, key.encode(), seq)
+        from bleepstore.sqlite.feature_reads import replication_lookups
+
         async for key in in_turns({key for key, _ in versions}):
             self._check(("current", "replicas"), bucket, key.encode())
         return await self._reader.long(lambda db: replication_lookups.standings(db, bucket, target, versions))
@@ -236,6 +237,8 @@ class SqliteReplicationReads(ReplicationReads):
     async def originals(
         self, bucket: int, target: str, copies: Sequence[tuple[str, str]]
     ) -> Mapping[tuple[str, str], int]:
+        from bleepstore.sqlite.feature_reads import replication_lookups
+
         async for key in in_turns({key for key, _ in copies}):
             self._check(("current", "history", "replicas", "replication_ledger"), bucket, key.encode())
         return await self._reader.long(lambda db: replication_lookups.originals(db, bucket, target, copies))

@@ -13,6 +13,7 @@ import logging
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from operator import itemgetter
+from typing import TYPE_CHECKING
 
 from bleepstore.access import account_number
 from bleepstore.exchange import EndedReply, Services
@@ -20,9 +21,10 @@ from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataUnavailable
 from bleepstore.shares import even_part
 from bleepstore.turns import in_turns, next_turn
-from bleepstore.xml import read, shapes
-from bleepstore.xml.configuration_set import METRICS, load
-from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
+from bleepstore.xml.configuration_set import METRICS
+
+if TYPE_CHECKING:
+    from bleepstore_admin.metrics.bucket_filters import Filters
 
 MAX_FILTERS = 1000
 """Maximum number of counted configurations in all buckets. Each account keeps the configurations that had the
@@ -39,28 +41,6 @@ _Key = tuple[str, str, str]
 """The number of the bucket's account, the name of the bucket and the id of the configuration."""
 
 log = logging.getLogger("bleepstore.monitoring")
-
-
-class Filters:
-    """The metrics configurations of one bucket."""
-
-    def __init__(self, filters: Mapping[str, ObjectFilter], digest: int = 0) -> None:
-        self.digest = digest
-        """The hash of their document."""
-        self.ids = [*filters]
-        self._index = FilterIndex(filters)
-        self._of_bucket = [id for id, filter in filters.items() if not (filter.prefix or filter.tags)]
-
-    def matching(self, key: str | None, tags: str) -> Iterable[str]:
-        """The ids for a request. As on AWS, filters match only requests for single objects."""
-        return self._of_bucket if key is None else self._index.matching(key, tags)
-
-
-async def _read_filters(document: bytes | None) -> Filters:
-    filters = {}
-    async for id, text in in_turns(load(document).items()):
-        filters[id] = ObjectFilter(read(shapes.MetricsConfiguration, text.encode()).filter)
-    return Filters(filters, hash(document))
 
 
 class FilterCounts:
@@ -117,6 +97,8 @@ class FilterCounts:
 
     async def filters(self, bucket: BucketRecord) -> Filters:
         """The filters of a bucket. There are none while its metadata is not available."""
+        from bleepstore_admin.metrics.bucket_filters import Filters, read_filters
+
         metadata = self._services.metadata
         seq = metadata.iam_seq
         known = self._filters.get(bucket.id)
@@ -128,7 +110,7 @@ class FilterCounts:
             return Filters({})
         await next_turn()
         is_same = known is not None and known[1].digest == hash(document)
-        filters = known[1] if known is not None and is_same else await _read_filters(document)
+        filters = known[1] if known is not None and is_same else await read_filters(document)
         if len(self._filters) >= MAX_FILTERS:
             self._filters.clear()
         self._filters[bucket.id] = seq, filters

@@ -24,8 +24,8 @@ import struct
 import sys
 from array import array
 from collections.abc import Callable
+from functools import cache
 
-from anycrc import Model  # type: ignore[import-untyped]
 from bleepstore.storage import Buffer, Damaged
 
 BLOCK = 64 * 1024
@@ -36,9 +36,21 @@ FOOTER = struct.Struct("<QIII8s")
 _HEAD = struct.Struct("<QII")
 
 
-crc32c: Callable[[Buffer, int], int] = Model("CRC32-ISCSI").calc
-"""The CRC32C of some bytes, after that of the bytes in front of them. It keeps the interpreter's lock: to
-get that back takes longer than the 3 us for a block."""
+def crc32c(data: Buffer, before: int = 0) -> int:
+    """The CRC32C of some bytes, after that of the bytes in front of them.
+
+    It keeps the interpreter's lock: to get that back takes longer than the 3 us for a block.
+    """
+    return _crc32c_function()(data, before)
+
+
+@cache
+def _crc32c_function() -> Callable[[Buffer, int], int]:
+    # Imported here, because an idle server does not need these 0.4 MB.
+    from anycrc import Model  # type: ignore[import-untyped]
+
+    function: Callable[[Buffer, int], int] = Model("CRC32-ISCSI").calc
+    return function
 
 
 class BlockSums:
