@@ -44,7 +44,7 @@ clients wait while a snapshot is made or removed, and whether other buckets beco
     "startup": """\
 The table shows how soon each server answers after its start, and its memory when idle and under load.
 A ratio above 1 means that BleepStore needs less, and 47.7 MiB are 50 MB. BleepStore reads a YAML
-file here, and needs less memory without one.""",
+file here, and needs less memory without one. [Idle memory](memory.md) has figures in MB for each Python.""",
     "small_reads": """\
 The table compares the processor time of small requests with that of an earlier commit. Each request is sent
 by an account and by an IAM user.""",

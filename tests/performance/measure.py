@@ -182,28 +182,28 @@ async def _load(endpoint: Endpoint, make: Callable[[int], bytes], connections: i
 # --- one round ------------------------------------------------------------------------------------------
 
 
-def mib(value: int) -> str:
-    return f"{value / MIB:.0f} MiB" if value else "unknown"
+def megabytes(value: int) -> str:
+    return f"{value / 1e6:.1f} MB" if value else "unknown"
 
 
 def measure(endpoint: Endpoint, options: argparse.Namespace) -> dict[str, str]:
     """Measure everything except the start."""
     found: dict[str, str] = {}
     idle = memory(endpoint.pid) if endpoint.pid else (0, 0)
-    found["resident, idle"], found["proportional, idle"] = map(mib, idle)
+    found["resident, idle"], found["proportional, idle"] = map(megabytes, idle)
     endpoint.ask("PUT", body=b"")
     size = options.size * MIB // PART * PART
     with Peak(endpoint.pid) as peak:
         up = upload(endpoint, size)
     found[f"{options.size} MiB up"] = f"{size / MIB / up:.0f} MiB/s"
-    found["resident, peak up"], found["proportional, peak up"] = map(mib, peak.highest)
+    found["resident, peak up"], found["proportional, peak up"] = map(megabytes, peak.highest)
     with Peak(endpoint.pid) as peak:
         down = download(endpoint, size)
     found[f"{options.size} MiB down"] = f"{size / MIB / down:.0f} MiB/s"
-    found["resident, peak down"], found["proportional, peak down"] = map(mib, peak.highest)
+    found["resident, peak down"], found["proportional, peak down"] = map(megabytes, peak.highest)
     time.sleep(REST)
     idle = memory(endpoint.pid) if endpoint.pid else (0, 0)
-    found["resident, idle again"], found["proportional, idle again"] = map(mib, idle)
+    found["resident, idle again"], found["proportional, idle again"] = map(megabytes, idle)
 
     def put(n: int) -> bytes:
         return endpoint.request("PUT", f"small/{n}", body=SMALL)

@@ -288,6 +288,7 @@ def page(found: dict[str, Found]) -> str:
         "| page | content |",
         "|---|---|",
         "| [costs of features](features.md) | encryption, clusters, gateways, replication, jobs and others |",
+        "| [idle memory](memory.md) | an idle server on Python 3.11 to 3.15, and the limit of 50 MB |",
         "| [fault tests](faults.md) | crashes, power failures, damaged data, and failures of nodes |",
     ]
     return "\n".join([*lines, ""])

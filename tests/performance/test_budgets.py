@@ -13,14 +13,13 @@ import pytest
 
 pytestmark = pytest.mark.system  # needs an otherwise idle machine
 
-IS_CONDA = Path(sys.base_prefix, "conda-meta").is_dir()
-INTERPRETER = 4 if sys.version_info >= (3, 12) else 1 if IS_CONDA else 0
-"""MiB that a newer Python needs in addition, or the build of conda-forge with its larger libraries."""
+IDLE_LIMIT = 50 if sys.version_info < (3, 14) else 56
+"""MB (10^6 bytes). The limit of 50 MB holds on Python 3.11 to 3.13: see docs/benchmarks/memory.md."""
 
 
 @pytest.fixture(scope="module")
-def resident() -> dict[str, int]:
-    """The resident memory of one worker in MiB, by the name of its row."""
+def resident() -> dict[str, float]:
+    """The resident memory of one worker in MB, by the name of its row."""
     script = Path(__file__).with_name("measure.py")
     done = subprocess.run(
         [sys.executable, str(script), "--workers", "1", "--size", "256", "--seconds", "0.5"],
@@ -29,13 +28,13 @@ def resident() -> dict[str, int]:
         timeout=900,
     )
     assert done.returncode == 0, done.stderr[-4000:]
-    rows = re.findall(r"^\| resident, ([\w ]+) \| (\d+) MiB \|$", done.stdout, re.MULTILINE)
-    return {name: int(size) for name, size in rows}
+    rows = re.findall(r"^\| resident, ([\w ]+) \| ([\d.]+) MB \|$", done.stdout, re.MULTILINE)
+    return {name: float(size) for name, size in rows}
 
 
 @pytest.mark.ci
 def test_idle_worker_stays_within_its_memory(resident):
-    assert resident["idle"] <= 48 + INTERPRETER
+    assert resident["idle"] < IDLE_LIMIT
 
 
 @pytest.mark.ci
@@ -46,7 +45,7 @@ def test_large_transfer_stays_within_its_memory(resident):
 
 @pytest.mark.ci
 def test_worker_returns_its_memory_after_the_first_large_object(resident):
-    assert resident["idle again"] <= 50 + INTERPRETER
+    assert resident["idle again"] < IDLE_LIMIT + 3  # the code for uploads stays
     assert resident["idle again"] - resident["idle"] <= 5
 
 
