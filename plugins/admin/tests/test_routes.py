@@ -17,6 +17,7 @@ from bleepstore_admin import schema_route
 from bleepstore_admin.metrics import metrics_routes
 from built_in_operations import admin_calls
 from starlette.applications import Starlette
+from starlette.responses import PlainTextResponse
 
 pytestmark = pytest.mark.anyio
 SCHEMA = Path(__file__).parents[3] / "schemas" / "admin-api.openapi.yaml"
@@ -53,6 +54,15 @@ async def test_ready_answers_503_with_the_reason():
     assert reply.status_code == 503
     assert reply.json() == {"status": "unavailable", "reason": "the disk is read-only"}
     assert int(reply.headers["retry-after"]) > 0
+
+
+async def test_admin_path_with_line_break_reaches_the_admin_api():
+    endpoints = Endpoints(services())
+    endpoints.admin_api = PlainTextResponse("admin API")
+    transport = httpx.ASGITransport(Starlette(routes=routes(endpoints)))
+    async with httpx.AsyncClient(transport=transport, base_url="http://server") as client:
+        reply = await client.get(f"{PREFIX}/buckets/two%0Alines")
+    assert reply.text == "admin API"
 
 
 async def test_s3_schema_is_served():

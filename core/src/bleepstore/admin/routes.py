@@ -5,6 +5,7 @@ Probes, init containers and ``mc`` request paths of MinIO, which work if no buck
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 
 from starlette.requests import Request
@@ -28,8 +29,15 @@ def routes(endpoints: Endpoints) -> list[Route]:
             for path, check in endpoints.health_checks.items()
         ),
         Route("/minio/admin/{path:path}", _no_admin_api, methods=["GET", "PUT", "POST", "DELETE"]),
-        Route(ADMIN_PATH + "{path:path}", endpoints.admin_api),
+        _admin_route(endpoints),
     ]
+
+
+def _admin_route(endpoints: Endpoints) -> Route:
+    route = Route(ADMIN_PATH + "{path:path}", endpoints.admin_api)
+    # Starlette's pattern does not match a line break, but a name in the path can contain "%0A".
+    route.path_regex = re.compile(route.path_regex.pattern, re.DOTALL)
+    return route
 
 
 def routes_of_removed(parts: Iterable[BundledPart]) -> Iterator[Route]:
