@@ -65,3 +65,10 @@ def checkout(tmp_path: Path) -> Path:
             (tmp_path / "checkout" / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, tmp_path / "checkout" / name, follow_symlinks=False)
     return tmp_path / "checkout"
+
+
+@pytest.fixture
+def programs(tmp_path: Path) -> Path:
+    """The folder of programs of an empty environment."""
+    run(sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "environment"))
+    return tmp_path / "environment/bin"

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
 from bleepstore import __version__
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS
 from bleepstore.optional.parts import PARTS
 
-from tests.release.install.installing import run
+from tests.release.install.installing import PIP, ROOT, UV, run
+from tests.support.releases.archives import unpack
 
 GIT = ("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false")
 
@@ -55,9 +58,30 @@ def has_the_default_plugins(programs: Path, *extras: str) -> None:
     listed = json.loads(run(str(programs / "bleepstore"), "plugins", "--json"))
     plugins = [plugin for plugin in listed if "renamed_to" not in plugin]
     assert {(plugin["version"], plugin["active"]) for plugin in plugins} == {(__version__, True)}
+    assert {part.name for part in BUNDLED_PARTS} <= {plugin["name"] for plugin in plugins}
     others = [
         (one["name"], one["distribution"]) for one in plugins if one["distribution"] != "bleepstore-core"
     ]
     expected = [(part.name, part.package) for part in PARTS.values() if part.extra in ("", *extras)]
     assert sorted(others) == sorted(expected)
     assert len({plugin["name"] for plugin in plugins}) == len(plugins)
+
+
+def installing_with(tool: str, programs: Path) -> tuple[str, ...]:
+    """The command that installs into an environment."""
+    python = ("--python", str(programs / "python"))
+    return (UV, "pip", "install", *python) if tool == "uv" else (*PIP, *python, "install", "--no-compile")
+
+
+def pull(repository: Path, files: Path) -> str:
+    """Commit these files instead of the present ones. Ignored files stay. Returns the URL."""
+    if repository.exists():
+        run("git", "rm", "-r", "--quiet", ".", cwd=repository)
+    shutil.copytree(files, repository, symlinks=True, dirs_exist_ok=True, copy_function=shutil.copy)
+    return commit_all(repository)
+
+
+def files_of(commit: str, folder: Path) -> Path:
+    """Export the files of a commit, without the tests of its distributions. Returns their folder."""
+    run("git", "archive", f"--output={folder / 'files.tar'}", commit, ".", ":!*/tests/*", cwd=ROOT)
+    return unpack(folder / "files.tar", folder / "files")

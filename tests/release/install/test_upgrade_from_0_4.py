@@ -19,10 +19,15 @@ from typing import Any
 
 import pytest
 
-from tests.release.install.installers import commit_all, has_the_default_plugins
-from tests.release.install.installing import PIP, ROOT, UV, environment, run, serving, wheels_in
+from tests.release.install.installers import (
+    commit_all,
+    files_of,
+    has_the_default_plugins,
+    installing_with,
+    pull,
+)
+from tests.release.install.installing import ROOT, UV, environment, run, serving, wheels_in
 from tests.release.install.test_clouds import client_of
-from tests.support.releases.archives import unpack
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(1800), pytest.mark.full]
@@ -44,10 +49,7 @@ print(*(name for name in ("features", "transfer") if any(site.glob(f"bleepstore/
 
 @pytest.fixture(scope="module")
 def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The files of the release, without its tests."""
-    folder = tmp_path_factory.mktemp("release")
-    run("git", "archive", f"--output={folder / 'files.tar'}", RELEASE, ".", ":!*/tests/*", cwd=ROOT)
-    return unpack(folder / "files.tar", folder / "files")
+    return files_of(RELEASE, tmp_path_factory.mktemp("release"))
 
 
 @pytest.fixture(scope="module")
@@ -55,27 +57,6 @@ def old_wheels(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("old-wheels")
     run(UV, "build", "--all-packages", "--wheel", "--out-dir", str(folder), str(release))
     return folder
-
-
-@pytest.fixture
-def programs(tmp_path: Path) -> Path:
-    """The folder of programs of an empty environment."""
-    run(sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "environment"))
-    return tmp_path / "environment/bin"
-
-
-def installing_with(tool: str, programs: Path) -> tuple[str, ...]:
-    """The command that installs into an environment."""
-    python = ("--python", str(programs / "python"))
-    return (UV, "pip", "install", *python) if tool == "uv" else (*PIP, *python, "install", "--no-compile")
-
-
-def pull(repository: Path, files: Path) -> str:
-    """Commit these files instead of the present ones. Ignored files stay. Returns the URL."""
-    if repository.exists():
-        run("git", "rm", "-r", "--quiet", ".", cwd=repository)
-    shutil.copytree(files, repository, symlinks=True, dirs_exist_ok=True, copy_function=shutil.copy)
-    return commit_all(repository)
 
 
 @contextmanager
