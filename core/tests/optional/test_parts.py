@@ -83,5 +83,6 @@ def test_table_of_bundled_parts_has_the_names_of_their_plugins():
         commands = sorted(spec.name for spec in results(name, "commands"))
         routes = [route.path for route in built_in_names.results(point.load(), "routes")]
         has_admin_calls = bool(results(name, "admin_calls"))
-        expected.append(BundledPart(name, tuple(commands), tuple(routes), has_admin_calls))
+        sections = [at + spec.name for hook, at in SECTIONS.items() for spec in results(name, hook)]
+        expected.append(BundledPart(name, tuple(commands), tuple(routes), has_admin_calls, tuple(sections)))
     assert list(BUNDLED_PARTS) == expected

@@ -39,7 +39,7 @@ from bleepstore.app.plugin_routes import plugin_routes
 from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.routing import SERVER_PATHS, Routing
-from bleepstore.app.settings_warnings import settings_warnings
+from bleepstore.app.settings_warnings import removed_part_warnings, settings_warnings
 from bleepstore.app.store_for_tests import check_engines_for_tests, start_for_tests
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.users.account_ids import fill_account_ids
@@ -71,7 +71,7 @@ from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.store import ObjectStore
 from bleepstore.objects.store_factory import make_store, wrap_storage
-from bleepstore.optional.bundled_parts import RemovedParts
+from bleepstore.optional.bundled_parts import REINSTALL, RemovedParts
 from bleepstore.plugin import (
     BackgroundTask,
     ConsoleSpec,
@@ -220,14 +220,15 @@ class App:
         from bleepstore.config.folder_layout import check_folder_settings
 
         check_folder_settings(self._configured)  # it has the message for a disabled plugin
-        raise ConfigError(
-            "a served folder needs the plugin upkeep, which is not installed: see `bleepstore plugins`"
-        )
+        raise ConfigError(f"a served folder needs the plugin upkeep, which is not installed: {REINSTALL}")
 
     def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
         """Raises ConfigError for settings that the backend cannot honour. Returns warnings."""
         check_buckets(self._settings, objects)
-        return [*settings_warnings(self._settings, storage, objects, self._hooks.disabled_features)]
+        return [
+            *settings_warnings(self._settings, storage, objects, self._hooks.disabled_features),
+            *removed_part_warnings(self._settings, self._manager.removed_parts),
+        ]
 
     async def _open_dialect(self, *, record: bool) -> StoreDialect | None:
         """Set ``Services.dialect``. Returns an object only in a cluster that can still get a dialect."""

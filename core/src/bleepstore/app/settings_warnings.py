@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from bleepstore.objects.store import ObjectStore
+from bleepstore.optional.bundled_parts import REINSTALL, RemovedParts
 from bleepstore.settings import Duration, Settings, UpkeepSettings
 from bleepstore.storage import StorageBackend
 
@@ -22,9 +23,7 @@ def settings_warnings(
         else:
             yield "the root key is not used: a gateway leaves encryption to its cloud"
 
-    days = settings.upkeep.scrub_days
-    is_configured = "upkeep.scrub_days" in settings.sources or days != UpkeepSettings().scrub_days
-    if days > 0 and is_configured and not storage.capabilities.scrub:
+    if _asks_for_scrub(settings) and not storage.capabilities.scrub:
         yield "upkeep.scrub_days has no effect: this storage backend cannot be scrubbed"
 
     lifecycle = settings.lifecycle
@@ -37,3 +36,26 @@ def settings_warnings(
         has_rights = user.rights or user.policy or any(group.rights or group.policy for group in groups)
         if not has_rights:
             yield f"user {user.user_name}: the configuration gives it no rights; set `rights`"
+
+
+def removed_part_warnings(settings: Settings, removed: RemovedParts) -> Iterator[str]:
+    """Warnings about settings that ask for the work of a bundled plugin whose package was deleted."""
+    undone: dict[str, str] = {}
+    if settings.encryption.has_root_key:
+        undone["keys"] = "the root key is not checked, and does not protect older data keys"
+    if settings.metrics.token is not None:
+        undone["monitoring"] = "metrics.token has no effect"
+    if settings.server.for_tests:
+        undone["rehearsal"] = "this server for tests has no faults and cannot age buckets"
+    if _asks_for_scrub(settings):
+        undone["upkeep"] = "upkeep.scrub_days has no effect"
+
+    for part in removed:
+        if part.name in undone:
+            yield f"{undone[part.name]}, because the plugin {part.name} is not installed: {REINSTALL}"
+
+
+def _asks_for_scrub(settings: Settings) -> bool:
+    days = settings.upkeep.scrub_days
+    is_configured = "upkeep.scrub_days" in settings.sources or days != UpkeepSettings().scrub_days
+    return days > 0 and is_configured

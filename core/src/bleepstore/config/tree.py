@@ -12,6 +12,7 @@ from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS
 from bleepstore.optional.own_packages import is_built_in
 from bleepstore.optional.parts import PARTS
 from bleepstore.settings import ConfigError, Settings, has_default, settable
@@ -110,7 +111,10 @@ class SettingsTree:
         return {path[-1]: path for path in (*self.leaves, *self._shapes) if path and path[:-1] == section}
 
     def _hint(self, at: KeyPath) -> str:
-        """A hint: the same key further down, a similar one, the same one elsewhere, or all keys."""
+        """A hint: its plugin, the same key further down or elsewhere, a similar one, or all keys."""
+        for part in BUNDLED_PARTS:
+            if dotted(at) in part.sections:
+                return f"; it needs the plugin {part.name}, which is disabled or not installed"
         siblings = self._keys_in(at[:-1])
         from difflib import get_close_matches  # imported here, because it is needed only after a mistake
 

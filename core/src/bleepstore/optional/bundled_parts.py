@@ -17,6 +17,8 @@ class BundledPart(NamedTuple):
     commands: tuple[str, ...] = ()
     routes: tuple[str, ...] = ()
     has_admin_calls: bool = False
+    sections: tuple[str, ...] = ()
+    """The plugin's sections of the configuration, by dotted path."""
 
 
 BUNDLED_PARTS = (
@@ -27,9 +29,11 @@ BUNDLED_PARTS = (
         has_admin_calls=True,
     ),
     BundledPart("iam", commands=("user",)),
-    BundledPart("keys", commands=("key", "rekey"), has_admin_calls=True),
+    BundledPart("keys", commands=("key", "rekey"), has_admin_calls=True, sections=("encryption.transit",)),
     BundledPart(
-        "monitoring", routes=("/_bleepstore/metrics", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node")
+        "monitoring",
+        routes=("/_bleepstore/metrics", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node"),
+        sections=("alerts",),
     ),
     BundledPart("rehearsal", commands=("conformance", "plugin"), has_admin_calls=True),
     BundledPart("upkeep", commands=("scrub",)),
