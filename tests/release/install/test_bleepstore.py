@@ -13,6 +13,7 @@ from urllib.request import urlopen
 
 import pytest
 from bleepstore import __version__
+from bleepstore.optional.own_packages import BUNDLED
 
 from tests.release.install.installers import has_the_default_plugins
 from tests.release.install.installing import (
@@ -80,7 +81,10 @@ def test_each_plugin_and_client_library_is_installed_by_an_extra_and_by_the_extr
 def test_distributions_with_code_are_typed_and_register_their_plugins(our_wheels):
     core = our_wheels["bleepstore-core"]
     assert {"bleepstore/py.typed", "bleepstore/hookspecs.py"} <= names(core)
-    for plugin in ("admin", "auth", "s3", "sqlite", "upkeep"):
+    for package in BUNDLED:
+        assert f"{package}/py.typed" in names(core)
+        assert f" = {package}.plugin:plugin" in entry_points(core)
+    for plugin in ("auth", "s3", "sqlite"):
         assert f"\n{plugin} = bleepstore.{plugin}.plugin:plugin" in entry_points(core)
     assert "bleepstore = bleepstore.cli.main:main" in entry_points(core)
     for backend in ("local", *CLOUDS):

@@ -14,6 +14,11 @@ pytestmark = [pytest.mark.system, pytest.mark.timeout(900), pytest.mark.full]
 TOOLS = ("boto3", "httpx", "hypothesis", "pytest", "pytest-timeout")
 SUITES = (
     "core/tests/admin",
+    "plugins/admin/tests/test_allowed_changes.py",
+    "plugins/admin/tests/test_api.py",
+    "plugins/admin/tests/test_output.py",
+    "plugins/admin/tests/test_processes.py",
+    "plugins/admin/tests/test_routes.py",
     "core/tests/app",
     "core/tests/http/test_entry.py",
     "core/tests/http/test_forms.py",
