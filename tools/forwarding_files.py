@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 
 SOURCES = Path(__file__).parent.parent / "core" / "src"
-CALL = re.compile(r'^(?:forward|mirror)\(\s*__name__,\s*"([\w.]+)"', re.MULTILINE)
+CALL = re.compile(r'^ *(?:forward|mirror)\(\s*__name__,\s*"([\w.]+)"', re.MULTILINE)
 """The calls of ``bleepstore.old_names.forwarding``."""
 
 

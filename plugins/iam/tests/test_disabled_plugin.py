@@ -31,8 +31,9 @@ def test_disabled_plugin_answers_501_and_users_keep_their_permissions(server):
     key = server.iam.create_access_key(UserName="reader")["AccessKey"]
     reader = query_calls.KeyPair("reader", key["AccessKeyId"], key["SecretAccessKey"])
 
-    server.restart(plugins={"disabled": ["iam"]})
+    server.restart(plugins={"disabled": ["iam"]}, console={"enabled": True, "address": "127.0.0.1:0"})
 
+    assert server.log_lines("the console does not work")
     assert refusal(server.iam.list_users) == (501, "NotImplemented")
     sts = query_calls.connect(server.url, "sts", reader)
     assert refusal(sts.get_caller_identity) == (501, "NotImplemented")

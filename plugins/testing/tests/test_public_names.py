@@ -191,7 +191,6 @@ def test_e2e_runs_from_a_checkout_without_an_installation(endpoint_variables):
     [
         "from bleepstore import testing",
         "import bleepstore.testing.storage",
-        "import bleepstore.pytest_plugin",
     ],
 )
 def test_import_without_the_part_names_the_remedy(statement):
@@ -201,6 +200,11 @@ def test_import_without_the_part_names_the_remedy(statement):
     assert error.endswith(
         "needs bleepstore_testing, which this installation lacks: reinstall bleepstore-core"
     )
+
+
+def test_entry_point_of_pytest_loads_without_the_part():
+    done = python("-S", "-c", "import bleepstore.pytest_plugin", PYTHONPATH=str(ROOT / "core/src"))
+    assert done.returncode == 0, done.stdout
 
 
 def test_missing_library_is_not_reported_as_a_missing_part():

@@ -154,7 +154,7 @@ def test_plugin_that_is_not_older_keeps_neither_operation_nor_command(tmp_path):
     environ = install(tmp_path, "jobs", VERSIONS["d012972"], commands=["mv", "serve"])
     server = ServerProcess(tmp_path, accounts=[FIRST], environ=environ, forked=False)
     with running(server):
-        assert "the name of the command mv is already used by plugin cli" in server.log.read_text()
+        assert "the name of the command mv is already used by plugin admin" in server.log.read_text()
     assert "usage: bleepstore mv" in run(server, "mv")[1]
     install(tmp_path, "sites", VERSIONS["d012972"], operations=WEBSITE)
     with pytest.raises(RuntimeError, match="the operation PutBucketWebsite is registered twice"):

@@ -26,6 +26,7 @@ from bleepstore.app.hook_results import one_line
 from bleepstore.app.hooks import Hooks
 from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
+from bleepstore.app.needed_plugins import check_needed_plugins
 from bleepstore.app.new_store import (
     NewStore,
     add_folder_advice,
@@ -49,7 +50,7 @@ from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import is_trial
-from bleepstore.config.data_directory import FILES, check_system, placed
+from bleepstore.config.data_directory import check_system, placed
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
 from bleepstore.http.identifiers import random_digits
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
@@ -71,7 +72,7 @@ from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.store import ObjectStore
 from bleepstore.objects.store_factory import make_store, wrap_storage
-from bleepstore.optional.bundled_parts import REINSTALL, RemovedParts
+from bleepstore.optional.bundled_parts import RemovedParts
 from bleepstore.plugin import (
     BackgroundTask,
     ConsoleSpec,
@@ -138,7 +139,7 @@ class App:
         """Open the engines and get ready for requests. Raises :class:`StartFailed`."""
         self._shared = SharedState()
         async with self._stopped_on_failure():
-            self._check_scans()
+            check_needed_plugins(self._configured, self._manager)
             self._shared[SharedMemory] = memory = SharedMemory()
             self._running.callback(memory.close)
             self._shared[RemovedParts] = self._manager.removed_parts
@@ -201,7 +202,7 @@ class App:
         from bleepstore.app.store_dialect import check_dialect_names
 
         check_dialect_names(self._hooks, self._settings.server)
-        self._check_scans()
+        check_needed_plugins(self._configured, self._manager)
         try:
             metadata, storage, objects = self._build_engines(opens_store=False)
         except START_FAULTS as error:
@@ -212,15 +213,6 @@ class App:
         if self._settings.server.for_tests:
             check_engines_for_tests(self._settings, metadata, storage)
         return self._check_settings(storage, objects)
-
-    def _check_scans(self) -> None:
-        """Raises ConfigError for a served folder without scans, because its listings would be wrong."""
-        if self._configured.storage.backend != FILES or self._manager.has_plugin("upkeep"):
-            return
-        from bleepstore.config.folder_layout import check_folder_settings
-
-        check_folder_settings(self._configured)  # it has the message for a disabled plugin
-        raise ConfigError(f"a served folder needs the plugin upkeep, which is not installed: {REINSTALL}")
 
     def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
         """Raises ConfigError for settings that the backend cannot honour. Returns warnings."""

@@ -43,8 +43,8 @@ def removed_part_warnings(settings: Settings, removed: RemovedParts) -> Iterator
     undone: dict[str, str] = {}
     if settings.encryption.has_root_key:
         undone["keys"] = "the root key is not checked, and does not protect older data keys"
-    if settings.metrics.token is not None:
-        undone["monitoring"] = "metrics.token has no effect"
+    if settings.metrics.enabled or settings.server.access_log != "off":
+        undone["monitoring"] = "the server has no request log and no metrics"
     if settings.server.for_tests:
         undone["rehearsal"] = "this server for tests has no faults and cannot age buckets"
     if _asks_for_scrub(settings):

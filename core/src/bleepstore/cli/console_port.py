@@ -39,6 +39,18 @@ def check_console_port(settings: Settings, plugins: Plugins) -> list[str]:
     return []
 
 
+def _warn_of_missing_apis(plugins: Plugins) -> None:
+    """The console is a client of the admin API and of IAM."""
+    active = {plugin.name for plugin in plugins.inventory if plugin.active}
+    missing = [name for name in ("admin", "endpoints", "iam") if name not in active]
+    if missing:
+        log.warning(
+            "the console does not work, because these plugins are disabled or not installed: %s; "
+            "restore them, or set console.enabled: false",
+            ", ".join(missing),
+        )
+
+
 def _is_installed(plugins: Plugins) -> bool:
     return bool(implementations(plugins.manager, f"{PROJECT}_consoles"))
 
@@ -80,5 +92,6 @@ def bind_console(settings: Settings, plugins: Plugins) -> ConsolePort:
         if source:
             log.warning("the server runs without the console: %s (console.address: %s)", error, source)
         return ConsolePort(problem=str(error))
+    _warn_of_missing_apis(plugins)
     port = sockets[0].getsockname()[1]
     return ConsolePort(sockets, local_endpoint(replace(settings.server, host=host), port))

@@ -33,6 +33,7 @@ from bleepstore.config.storage_urls import (
 from bleepstore.config.tree import USER_SETTINGS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
+from bleepstore.optional.bundled_parts import BUNDLED_PARTS, section_hint
 from bleepstore.optional.parts import Part, part_with
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.terminal import CommandFailed
@@ -356,8 +357,19 @@ def _take_environment(
             continue
         if rest in OTHER_VARIABLES or rest.startswith(others) or is_of_kubernetes(name, value, names):
             continue
-        warnings.append(f"{name}: no such setting{nearest(name, names)}")
+        warnings.append(f"{name}: no such setting{_variable_hint(name, names)}")
     return tuple(warnings)
+
+
+def _variable_hint(name: str, known: Collection[str]) -> str:
+    """Names the inactive plugin that has the section of an unknown variable, or else a similar variable."""
+    for part in BUNDLED_PARTS:
+        for section in part.sections:
+            prefix = f"{PREFIX}{section.replace('.', '_').upper()}_"
+            is_active = any(variable.startswith(prefix) for variable in known)
+            if name.startswith(prefix) and not is_active:
+                return section_hint(section)
+    return nearest(name, known)
 
 
 def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None, where: Where) -> None:
@@ -369,7 +381,8 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
         raise ConfigError(f"{where(*at)}: the plugin {name} is disabled ({where('plugins', 'disabled')})")
     if part := part_with("sections", f"{kind}.{name}"):
         raise ConfigError(part.left_out or f"{where(*at)}: {_how_to_install(part)}")
-    raise ConfigError(f"{where(*at)}: no plugin provides {name!r}{nearest(name, names)}")
+    hint = section_hint(f"{kind}.{name}") or nearest(name, names)
+    raise ConfigError(f"{where(*at)}: no plugin provides {name!r}{hint}")
 
 
 def _check_urls(

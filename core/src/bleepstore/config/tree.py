@@ -12,7 +12,7 @@ from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
-from bleepstore.optional.bundled_parts import BUNDLED_PARTS
+from bleepstore.optional.bundled_parts import section_hint
 from bleepstore.optional.own_packages import is_built_in
 from bleepstore.optional.parts import PARTS
 from bleepstore.settings import ConfigError, Settings, has_default, settable
@@ -112,9 +112,8 @@ class SettingsTree:
 
     def _hint(self, at: KeyPath) -> str:
         """A hint: its plugin, the same key further down or elsewhere, a similar one, or all keys."""
-        for part in BUNDLED_PARTS:
-            if dotted(at) in part.sections:
-                return f"; it needs the plugin {part.name}, which is disabled or not installed"
+        if hint := section_hint(dotted(at)):
+            return hint
         siblings = self._keys_in(at[:-1])
         from difflib import get_close_matches  # imported here, because it is needed only after a mistake
 

@@ -42,3 +42,11 @@ BUNDLED_PARTS = (
 
 class RemovedParts(list[BundledPart]):
     """The bundled plugins that an installation lacks. It is in ``Services.shared``."""
+
+
+def section_hint(section: str) -> str:
+    """The end of the message about an unknown section. It is empty unless a bundled plugin has it."""
+    for part in BUNDLED_PARTS:
+        if section in part.sections:
+            return f"; it needs the plugin {part.name}, which is disabled or not installed"
+    return ""
