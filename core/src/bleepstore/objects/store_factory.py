@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeGuard
+from typing import Any
 
 from bleepstore.metadata import MetadataEngine
 from bleepstore.objects.encryption.object_keys import ObjectKeys
@@ -12,15 +11,7 @@ from bleepstore.objects.local import LocalObjects
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import ConfigError
 from bleepstore.storage import StorageBackend
-
-if TYPE_CHECKING:
-    from bleepstore.storage.native import NativeBackend
-
-
-def _is_native(storage: StorageBackend) -> TypeGuard[NativeBackend]:
-    """A native backend has imported its base class, so a local store need not import it for this check."""
-    native = sys.modules.get("bleepstore.storage.native")
-    return native is not None and isinstance(storage, native.NativeBackend)
+from bleepstore.storage.native import NativeBackend
 
 
 def wrap_storage(
@@ -30,7 +21,7 @@ def wrap_storage(
     storage = backend
     for wrap in reversed(wrappers):
         storage = wrap(storage, metadata)
-    if storage is not backend and _is_native(backend):
+    if storage is not backend and isinstance(backend, NativeBackend):
         from bleepstore.storage.watched import WatchedBackend
 
         if isinstance(backend, WatchedBackend) and not isinstance(storage, WatchedBackend):
@@ -52,7 +43,7 @@ def make_store(
     encrypted_at_rest: bool = False,
 ) -> ObjectStore:
     """``inline_limit``: objects up to this size in bytes are stored in the metadata database."""
-    if _is_native(storage):
+    if isinstance(storage, NativeBackend):
         # Imported here, so that a local store does not keep this code in memory.
         from bleepstore.objects.gateway.engines import Engines
         from bleepstore.objects.gateway.gateway import GatewayObjects
