@@ -129,7 +129,7 @@ key_search.search_slice = search_slice
 
 @pytest.mark.full
 def test_many_buckets_and_filters_do_not_remove_the_metrics_of_another_account(tmp_path):
-    prelude = "from bleepstore.monitoring import filter_counts as f, prometheus as p\n"
+    prelude = "from bleepstore_admin.metrics import filter_counts as f, prometheus as p\n"
     with running(tmp_path, f"{prelude}f.MAX_FILTERS = p.MAX_BUCKETS = 4") as (busy, quiet):
 
         def count(wire, bucket, id):

@@ -39,6 +39,12 @@ if __name__ == "__main__":
     sys.path[:] = _search_path()
     os.environ["PYTHONPATH"] = os.pathsep.join(sys.path)  # for workers and other child processes
 
+    from importlib.util import find_spec
+
+    # The next import needs this package, before the server can check its plugins.
+    if find_spec("bleepstore_admin") is None:
+        sys.exit("a test server needs the plugin admin, which is not installed: reinstall bleepstore-core")
+
     from bleepstore_testing.server_process.process import main
 
     sys.exit(main(*sys.argv[1:]))
