@@ -15,7 +15,7 @@ HEAVY = {
     *("bleepstore.objects.gateway", "bleepstore.s3.object.copy", "bleepstore.s3.upload.complete"),
     *("bleepstore.server.supervisor", "logging.handlers", "pickle"),
     *("anycrc", "bleepstore.s3.bucket.configuration", "bleepstore.xml.shapes.object_shapes"),
-    *("bleepstore.sqlite.feature_reads.past_versions"),
+    "bleepstore.sqlite.feature_reads.past_versions",
 }
 """Each adds memory to each process. Import them in the function that needs them."""
 
