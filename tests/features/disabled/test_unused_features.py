@@ -28,5 +28,5 @@ def test_empty_store_imports_no_work_of_any_feature(tmp_path):
     command = [sys.executable, "-c", SERVER, str(tmp_path / "data")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr
-    files = set(re.findall(r"\b(?:bleepstore_features\.\w+|bleepstore\.rehearsal)\.(\w+)", done.stdout))
-    assert files == {"plugin", "operations", "settings", "hosts", "sites"}  # routing needs the last two
+    files = set(re.findall(r"\b(?:bleepstore_features\.\w+|bleepstore_testing)\.(\w+)", done.stdout))
+    assert files == {"plugin", "settings", "hosts", "sites"}  # routing needs the last two
