@@ -52,9 +52,9 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: instructions bench bench-large bench-scale bench-folders bench-backups bench-snapshots bench-peers sdk-load
+.PHONY: instructions bench bench-large bench-scale bench-cluster bench-folders bench-backups bench-snapshots bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
-bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
+bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/minio/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
 # If a program fails, the others still run. The last lines have the duration of each.
 bench: $(BENCH_ENVIRONMENT)/.installed system-tools bench-peers sdk-load
@@ -72,6 +72,10 @@ bench-large: $(BENCH_ENVIRONMENT)/.installed bench-peers sdk-load
 
 bench-scale: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_scale.py --output docs/benchmarks
+
+bench-cluster: $(BENCH_ENVIRONMENT)/.installed $(EMULATORS)/minio/.installed
+	$(BENCH_PYTHON) $(BENCH)/bench_cluster.py $(BENCH_OPTIONS)
+	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
 
 bench-folders: $(BENCH_ENVIRONMENT)/.installed system-tools $(BENCH_PEERS)/.installed
 	$(BENCH_PYTHON) $(BENCH)/bench_folders.py $(BENCH_OPTIONS) $(BENCH_folders)

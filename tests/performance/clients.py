@@ -40,6 +40,15 @@ class Sent:
     body: bytes | memoryview | None = None
 
 
+@dataclass
+class Share:
+    """The work of one process of the generator."""
+
+    url: str
+    requests: Sequence[Sent]
+    connections: int
+
+
 class _Exchange:
     """A connection that sends one request after the other."""
 
@@ -191,15 +200,23 @@ def run(
     processes: int | None = None,
 ) -> Load:
     """Distribute ``requests`` to processes that use ``connections`` connections in total."""
-    parts = urlsplit(url)
-    address = (parts.hostname or "", parts.port or 80)
     count = min(connections, len(requests), processes or max(1, (os.cpu_count() or 1) // 2))
+    shares = [
+        Share(url, requests[number::count], connections // count + (number < connections % count))
+        for number in range(count)
+    ]
+    return run_shares(shares, seconds=seconds, once=once)
+
+
+def run_shares(shares: Sequence[Share], *, seconds: float, once: bool = False) -> Load:
+    """Run a process for each share. All of them start to send at the same time."""
     context = multiprocessing.get_context("fork")  # so requests and bodies are not copied
     pipes, workers = [], []
-    for number in range(count):
+    for share in shares:
         ours, theirs = context.Pipe()
-        share = connections // count + (number < connections % count)
-        arguments = (theirs, address, requests[number::count], share, seconds, once)
+        parts = urlsplit(share.url)
+        address = (parts.hostname or "", parts.port or 80)
+        arguments = (theirs, address, share.requests, share.connections, seconds, once)
         workers.append(context.Process(target=_process, args=arguments))
         workers[-1].start()
         theirs.close()

@@ -31,6 +31,11 @@ time to start.""",
     "disks": """\
 The first table shows what it costs to keep the files of a server on three disks instead of one. The others
 show how fast a drain empties a disk, and how much longer clients wait during it.""",
+    "cluster": """\
+The first table shows the processor time that all nodes together need for one request. The second shows the
+time of the busiest node, which limits a cluster of separate machines: if it halves, they can serve
+twice as many requests. The nodes share one machine here, so the tables show no limits of disks or networks.
+`bleepstore:1` is a single server, and the numbers after `cluster` and `minio` count the nodes.""",
     "folders": """\
 The first table compares requests to a served folder with `rclone serve s3`; a ratio above 1 means that
 BleepStore is faster. Only BleepStore syncs each PUT to the disk. The second

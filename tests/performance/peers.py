@@ -1,6 +1,6 @@
 """Other S3 servers, which ``make bench-peers`` installs in ``.tools/peers``.
 
-Each runs as a single server with its default settings, as its documentation recommends. Only the programs are
+Each runs with its default settings, as its documentation recommends. Only the programs are
 used, never their source code.
 """
 
@@ -9,14 +9,15 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from servers import BleepStore, Cluster, Given, Program, Server, free_port
+from servers import BleepStore, Cluster, Given, Node, Program, Server, free_port
 
 TOOLS = Path(__file__).resolve().parents[2] / ".tools"
 PROGRAMS = Path(os.environ.get("BLEEPSTORE_PEERS", TOOLS / "peers")) / "bin"
@@ -59,6 +60,66 @@ class MinIO(Program):
     def version(self) -> str:
         text = subprocess.run([self.program(), "--version"], capture_output=True, text=True).stdout
         return text.split()[2].removeprefix("RELEASE.")
+
+
+@dataclass
+class MinIONode(MinIO):
+    """A node of ``MinIOCluster``."""
+
+    drives: list[str] = field(default_factory=list)
+    """The URLs of the directories of all nodes."""
+
+    def program(self) -> str:
+        return str(EMULATORS / "minio/bin/minio")
+
+    def arguments(self) -> list[str]:
+        return ["server", *self.drives, f"--address=127.0.0.1:{self.port}"]
+
+    def variables(self) -> dict[str, str]:
+        return {
+            **super().variables(),
+            "MINIO_UPDATE": "off",
+            # Allows directories on the root disk, for tests: https://github.com/minio/minio/issues/20039
+            "CI": "true",
+            # In a container, a node must be told its address: https://github.com/minio/minio/pull/19453
+            "_MINIO_SERVER_LOCAL": f"127.0.0.1:{self.port}",
+        }
+
+
+@dataclass
+class MinIOCluster(Server):
+    """Several nodes of MinIO on this machine, each with one directory."""
+
+    durability: str = "its default, with erasure coding"
+    count: int = 4
+    _nodes: list[MinIONode] = field(default_factory=list)
+
+    def start(self) -> None:
+        folders = {free_port(): self.directory / f"node-{number}" for number in range(self.count)}
+        drives = [f"http://127.0.0.1:{port}{folder}/data" for port, folder in folders.items()]
+        self._nodes = [MinIONode(self.name, folder, drives=drives) for folder in folders.values()]
+        # A node becomes ready only after the others have started.
+        for node, port in zip(self._nodes, folders, strict=True):
+            node.launch(port)
+        for node in self._nodes:
+            node.wait_until_ready()
+        self.url = self._nodes[0].url
+
+    def stop(self) -> None:
+        for node in self._nodes:
+            node.stop()
+
+    def pids(self) -> list[int]:
+        return [pid for node in self._nodes for pid in node.pids()]
+
+    def nodes(self) -> list[Node]:
+        return [Node(node.url, node.pids()) for node in self._nodes]
+
+    def version(self) -> str:
+        return self._nodes[0].version()
+
+    def command_line(self) -> str:
+        return f"minio server URL1 ... URL{self.count}"
 
 
 @dataclass
@@ -159,7 +220,6 @@ class Moto(Program):
 
 
 KINDS: dict[str, type[Program]] = {
-    "cluster": Cluster,
     "minio": MinIO,
     "seaweedfs": SeaweedFS,
     "rclone": Rclone,
@@ -183,9 +243,15 @@ def server(name: str, directory: Path) -> Server:
         if commit := program.partition("@")[2]:
             store.use_commit(commit)
         return store
+    folder = directory / name.replace(":", "-")
+    if match := re.fullmatch(r"cluster(?:@([^:]+))?(?::(\d+))?", name):
+        return Cluster(name, folder, commit=match[1] or "", count=int(match[2] or 3))
+    if match := re.fullmatch(r"minio:(\d+)", name):
+        return MinIOCluster(name, folder, count=int(match[1]))
     if name not in KINDS:
         raise SystemExit(
-            f"unknown server {name}, use bleepstore[@COMMIT][:WORKERS[:SETTING=VALUE...]], {', '.join(KINDS)}"
+            f"unknown server {name}, use bleepstore[@COMMIT][:WORKERS[:SETTING=VALUE...]], "
+            f"cluster[@COMMIT][:NODES], minio:NODES, {', '.join(KINDS)}"
         )
     return KINDS[name](name, directory / name)
 

@@ -5,8 +5,11 @@ Names for ``--servers``:
 - ``bleepstore`` (with ``server.workers: auto``), ``bleepstore:2`` (two workers), or with settings
   ``bleepstore:2:server.http=asgi:metadata.durability=relaxed``
 - ``bleepstore@COMMIT``: the code of an earlier commit, with the same Python and libraries
-- ``cluster``: three nodes on this machine. Requests go to the first one
+- ``cluster``: three nodes on this machine. ``cluster:6`` has six, and ``cluster@COMMIT:6`` runs earlier code
+- ``minio:4``: four nodes of MinIO on this machine
 - ``minio``, ``seaweedfs``, ``rclone``, ``moto``: see ``peers.py``. ``make bench-peers`` installs them
+
+Only ``bench_cluster.py`` sends requests to all nodes. The other programs use the first one.
 
 ``--peer NAME=URL[,ACCESS,SECRET]`` adds a running server with HTTP. Its processes are those that listen on
 its port.
@@ -49,6 +52,14 @@ STOP = 10.0
 
 
 @dataclass
+class Node:
+    """A part of a server that has its own S3 endpoint."""
+
+    url: str
+    pids: list[int]
+
+
+@dataclass
 class Server(ABC):
     """A server. It can be started again after ``stop``, with the same data."""
 
@@ -85,6 +96,10 @@ class Server(ABC):
     @abstractmethod
     def command_line(self) -> str:
         """The command that started the server, for the report."""
+
+    def nodes(self) -> list[Node]:
+        """The nodes of a running server."""
+        return [Node(self.url, self.pids())]
 
     def timed_start(self) -> float:
         """Start the server, and return the seconds until its first response."""
@@ -124,10 +139,8 @@ class BleepStore(Server):
 
     def use_commit(self, commit: str) -> None:
         """Run the code of this commit instead of the checkout."""
-        code = export(commit, self.directory.with_name(f"{self.directory.name}-code"))
-        if code is None:
-            raise SystemExit(f"git cannot export {commit}: use a clone that has this commit")
-        self.commit, self.code = commit, code
+        self.commit = commit
+        self.code = _code_of(commit, self.directory)
 
     def start(self) -> None:
         settings = dict(self.settings)
@@ -217,10 +230,15 @@ class Program(Server):
         return answers(self.url)
 
     def start(self) -> None:
+        self.launch(free_port())
+        self.wait_until_ready()
+
+    def launch(self, port: int) -> None:
+        """Start the program without waiting for it."""
         if not Path(self.program()).exists():
             raise SystemExit(f"{self.name} is not installed: run `make bench-peers`")
         self.directory.mkdir(parents=True, exist_ok=True)
-        self.url = f"{'https' if self.tls else 'http'}://127.0.0.1:{free_port()}"
+        self.url = f"{'https' if self.tls else 'http'}://127.0.0.1:{port}"
         with (self.directory / "log").open("ab") as log:
             self._child = subprocess.Popen(
                 [self.program(), *self.arguments()],
@@ -231,6 +249,9 @@ class Program(Server):
                 cwd=self.directory,
                 start_new_session=True,
             )
+
+    def wait_until_ready(self) -> None:
+        assert self._child is not None
         end = time.monotonic() + PATIENCE
         while not self.ready():
             if self._child.poll() is not None or time.monotonic() > end:
@@ -264,25 +285,47 @@ class Program(Server):
 
 @dataclass
 class Cluster(Program):
-    """``bleepstore cluster dev``: three nodes and their logs on this machine."""
+    """``bleepstore cluster dev``: several nodes and their logs on this machine."""
 
-    durability: str = "data and metadata, on two of three nodes"
+    durability: str = "data on two nodes, and metadata in most copies of the log"
+    count: int = 3
+    commit: str = ""
+    """The commit that runs instead of this checkout."""
 
     def program(self) -> str:
         return command()[0]
 
     def arguments(self) -> list[str]:
-        return [*command()[1:], "cluster", "dev", f"{self.directory}/nodes", f"--port={self.port}"]
+        options = [f"--nodes={self.count}", f"--port={self.port}"]
+        return [*command()[1:], "cluster", "dev", f"{self.directory}/nodes", *options]
+
+    def variables(self) -> dict[str, str]:
+        return _code_of(self.commit, self.directory) if self.commit else {}
 
     def ready(self) -> bool:
-        """Whether all nodes are in service, according to the log. Also sets the URL of the first node."""
+        """Whether all nodes are in service. Also sets the URL of the first node."""
+        nodes = self.nodes()
+        if len(nodes) < self.count:
+            return False
+        self.url = nodes[0].url
+        return True
+
+    def nodes(self) -> list[Node]:
+        """The nodes that have been in service, with their latest processes, according to the log."""
         text = (self.directory / "log").read_text()
-        if found := re.search(r"node-1 +(http://\S+)", text):
-            self.url = found[1]
-        return len(set(re.findall(r"^(node-\d) .* in service$", text, re.MULTILINE))) == 3
+        pids = dict(re.findall(r"^node-\d +(\S+) +pid (\d+) +in service$", text, re.MULTILINE))
+        return [Node(url, [int(pid)]) for url, pid in sorted(pids.items())]
 
     def version(self) -> str:
-        return this_version()
+        return self.commit or this_version()
+
+
+def _code_of(commit: str, directory: Path) -> dict[str, str]:
+    """The variables that select the code of a commit, for the server with this directory."""
+    code = export(commit, directory.with_name(f"{directory.name}-code"))
+    if code is None:
+        raise SystemExit(f"git cannot export {commit}: use a clone that has this commit")
+    return code
 
 
 def this_version() -> str:

@@ -27,6 +27,7 @@ PROGRAMS = {
     "listing": "listings of up to a million keys",
     "scale": "requests to stores with up to ten million keys",
     "disks": "one disk and three, and the latency during a drain",
+    "cluster": "processor time of a request with one server, three nodes and six nodes",
     "folders": "a served folder with up to 100,000 files, next to `rclone serve s3`",
     "backups": "backups to a URL: bytes sent, memory, and the latency of clients",
     "snapshots": "snapshots and forks: their duration, memory, and the latency of clients",
@@ -132,6 +133,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
         yield from _upload(ours, minio, disk)
     yield from _startup(found["startup"])
     yield from _drain(found["disks"])
+    yield from _cluster(found["cluster"])
     yield from _folders(found["folders"])
     yield from _backups(found["backups"])
     yield from _snapshots(found["snapshots"])
@@ -228,6 +230,22 @@ def _drain(part: Found) -> Iterator[Goal]:
             yield _goal(during, "p99 under 2x during a drain", result, reached=is_complete and ratio < 2)
 
 
+def _cluster(part: Found) -> Iterator[Goal]:
+    for ours in (figure for figure in part.figures if figure.server == "cluster:6"):
+        if ours.case.endswith("all nodes"):
+            reference = part.get(ours.case, "minio:4")
+            limit = 1.0
+        elif ours.case.endswith("1 MB, busiest node"):
+            reference = part.get(ours.case, "bleepstore:1")
+            limit = 0.6
+        else:
+            continue
+        if reference and reference.value:
+            ratio = ours.value / reference.value
+            goal = f"at most {limit:g}x the processor time of {reference.server}"
+            yield _goal(ours, goal, f"{ratio:.2f}x", reached=ratio <= limit)
+
+
 def _folders(part: Found) -> Iterator[Goal]:
     for ours in (figure for figure in part.figures if figure.server == part.servers[0]):
         theirs = part.get(ours.case, "rclone")
@@ -271,8 +289,9 @@ def page(found: dict[str, Found]) -> str:
         "",
         "## BleepStore and other servers",
         "",
-        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-folders`, `make bench-backups` "
-        "and `make bench-snapshots` write these pages ([method](../../tests/performance/README.md#method)).",
+        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-cluster`, `make bench-folders`, "
+        "`make bench-backups` and `make bench-snapshots` write these pages "
+        "([method](../../tests/performance/README.md#method)).",
         "",
         "| page | content | version and commit | processors | data |",
         "|---|---|---|---|---|",

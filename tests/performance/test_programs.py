@@ -37,6 +37,7 @@ SHORT = {
     "listing": ["--keys", "1500"],
     "scale": ["--keys", "1500"],
     "disks": ["--megabytes", "32", "--files", "20", "--clients", "1", "--sizes", "128 KiB"],
+    "cluster": ["--servers", "cluster:3", "--only", "32 KB", "--objects", "6", "--seconds", "0.3"],
     "folders": ["--files", "1100", "--large", "2", "--changes", "1", "--servers", "bleepstore", "rclone"],
     "backups": ["--stores", "1500:200", "200:20000", "--runs", "2", "--writes", "100"],
     "snapshots": ["--small", "20", "--large", "5000", "--forks", "1"],
