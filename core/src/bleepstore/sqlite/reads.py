@@ -5,6 +5,7 @@ Point reads are methods of :class:`Reader`. Other queries run in its thread, and
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -358,6 +359,14 @@ class SqliteReads(MetadataEngine):
 
     async def known(self, blobs: Sequence[str]) -> set[str]:
         return await self._scan.known_for_certain(blobs) if blobs else set()
+
+    async def garbage_among(self, blobs: Sequence[str]) -> set[str]:
+        """Those of these blobs that have a record of garbage.
+
+        This uses an index and checks no row. It may spare work, but must never justify removing a file.
+        """
+        query = "SELECT blob FROM garbage WHERE blob IN (SELECT value FROM json_each(?))"
+        return {blob for (blob,) in await self._reader.rows(query, (json.dumps(list(blobs)),))}
 
     async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:
         if not await self._reader.long(lambda db: db.execute("SELECT 1 FROM uploads LIMIT 1").fetchall()):

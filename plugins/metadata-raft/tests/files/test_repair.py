@@ -2,10 +2,13 @@
 
 import asyncio
 import shutil
+from unittest.mock import Mock
 
 import pytest
+from bleepstore.metadata.commands import ForgetGarbage
 from bleepstore.testing.metadata import Store
 from bleepstore_metadata_raft.files import repair as room
+from bleepstore_metadata_raft.files import slice_ranges
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
@@ -147,11 +150,71 @@ async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store,
 
 async def test_rows_are_compared_in_batches(cluster, store, fill, monkeypatch):
     monkeypatch.setattr(room, "BATCH", 2)
-    monkeypatch.setattr(room, "SLICE", 1)
+    monkeypatch.setattr(slice_ranges, "MIN_NAMES", 1)
     blobs = await fill()
     for blob in blobs:
         if "c" in cluster.having(blob):
             cluster["c"].path(blob).unlink()
+    await repair(cluster, store)
+    assert at_home(cluster, blobs)
+
+
+@pytest.mark.parametrize("damage", ["new disk", "all copies lost", "unknown files"])
+async def test_number_of_scans_does_not_grow_with_the_batches(cluster, store, fill, put, monkeypatch, damage):
+    monkeypatch.setattr(room, "BATCH", 1)
+    for blob in await fill(24):
+        if damage == "unknown files":
+            await put(cluster["c"], b"no row names this")
+        for id in {"new disk": "c", "all copies lost": "abc"}.get(damage, ""):
+            cluster[id].path(blob).unlink(missing_ok=True)
+    scans = {name: Mock(wraps=getattr(store.engine, name)) for name in ("blobs", "holders", "known")}
+    for name, scan in scans.items():
+        monkeypatch.setattr(store.engine, name, scan)
+    await Repair(cluster["c"].files, store.engine).round()
+    assert sum(scan.call_count for scan in scans.values()) <= 5
+
+
+async def test_empty_node_divides_a_large_store_into_ranges(cluster, store, monkeypatch):
+    monkeypatch.setattr(slice_ranges, "MIN_NAMES", 50)
+    await store.put(await store.make_bucket(), "key", blob="0" * 32, size=1)
+    ranges = [endings async for endings, _ in slice_ranges.slice_ranges(cluster["a"].files, store.engine)]
+    assert len(ranges) in (3, 4)
+    assert [ending for endings in ranges for ending in endings] == list(range(256))
+
+
+@pytest.mark.parametrize("is_collected", [False, True])
+async def test_blob_deleted_after_the_scan_is_neither_fetched_nor_lost(
+    cluster, store, fill, monkeypatch, is_collected
+):
+    (blob,) = await fill(1)
+    cluster["a"].path(blob).unlink()
+    scan = store.engine.blobs
+
+    async def scan_and_delete(endings):
+        async for scanned in scan(endings):
+            yield scanned
+        await store.delete(await store.engine.bucket("bucket"), "key-0")
+        if is_collected:
+            for node in cluster.nodes.values():
+                await node.files.delete(blob.name)
+            await store.engine.apply(ForgetGarbage(id="", at=0, blobs=(blob.name,)))
+
+    work = Repair(cluster["a"].files, store.engine)
+    await work.round(lambda: monkeypatch.setattr(store.engine, "blobs", scan_and_delete))
+    assert "a" not in cluster.having(blob)
+    assert (work.failed, work.count.missing) == (0, 0)
+
+
+async def test_file_stays_if_the_scan_misses_its_moving_reference(cluster, store, fill, monkeypatch):
+    blobs = await fill()
+    scan = store.engine.blobs
+
+    async def scan_without_first(endings):
+        async for blob in scan(endings):
+            if blob.name != blobs[0].name:
+                yield blob
+
+    monkeypatch.setattr(store.engine, "blobs", scan_without_first)
     await repair(cluster, store)
     assert at_home(cluster, blobs)
 

@@ -2,26 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
-from typing import TypeVar
+import math
+from collections.abc import Collection, Sequence
 
 from bleepstore.metadata import MetadataEngine
 from bleepstore.storage import Blob, StorageFault
 
+from bleepstore_metadata_raft.files.batching import batches
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.membership import Member
 
 QUESTION = 1000
 """Blobs in one request. The other node opens each of them before it answers."""
-RECHECK = 10_000
-"""Blobs without a copy that are compared with the metadata together."""
-
-T = TypeVar("T")
-
-
-def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
-    for at in range(0, len(items), size):
-        yield items[at : at + size]
+RECHECK = 200_000
+"""Minimum number of blobs without a copy that are compared with the metadata together."""
+MAX_RECHECKS = 32
+"""Each comparison scans all rows, so their number must not grow with the store."""
 
 
 class CopySearch:
@@ -78,7 +74,8 @@ class CopySearch:
         absent |= await self._absent(batch, member)
         total = 0
         # A blob may have moved to a node that was asked before, or its object may have been deleted.
-        for blobs in batches(list(absent.values()), RECHECK):
+        size = max(RECHECK, math.ceil(len(absent) / MAX_RECHECKS))
+        for blobs in batches(list(absent.values()), size):
             if names := list(await self._absent(blobs, member)):
                 total += len({holder.blob for holder in await metadata.holders(names)})
         return total

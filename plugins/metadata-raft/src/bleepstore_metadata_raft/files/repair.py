@@ -22,11 +22,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
 
-from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
+from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import (
-    ENDINGS,
     Aside,
     Blob,
     BlobMissing,
@@ -36,29 +38,35 @@ from bleepstore.storage import (
     Unavailable,
 )
 
-from bleepstore_metadata_raft.files.blob_names import NAME
+from bleepstore_metadata_raft.files.batching import batches, for_each
 from bleepstore_metadata_raft.files.copy_count import CopyCount
-from bleepstore_metadata_raft.files.copy_search import CopySearch, batches
+from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.letting_go import LettingGo
+from bleepstore_metadata_raft.files.slice_ranges import slice_ranges, stored_names
 from bleepstore_metadata_raft.files.spread_backend import SAMPLES, SpreadBackend
 from bleepstore_metadata_raft.files.substitutes import Substitutes
 
-SLICE = 200_000
-"""Minimum number of names that are compared together."""
-FOLDERS = 8
-"""Slices whose files are listed together."""
 BATCH = 10_000
-"""Blobs that are fetched or deleted together. Each batch scans the metadata once."""
-AT_ONCE = 4
-"""Blobs that are fetched at the same time."""
+"""Blobs that are fetched or deleted together. A batch never scans the metadata: see ``slice_ranges``."""
 
 log = logging.getLogger("bleepstore.raft")
+
+
+@dataclass(slots=True)
+class Comparison:
+    """The rows of a range of slices, compared with the files of this node."""
+
+    kept: int = 0
+    missing: list[Blob] = field(default_factory=list)
+    surplus: list[Blob] = field(default_factory=list)
+    unreferenced: set[str] = field(default_factory=set)
+    """The scan has found no row for these files. It can miss a reference that moves to another row."""
 
 
 class Repair:
     """Repairs the copies of one node."""
 
-    def __init__(self, backend: SpreadBackend, metadata: MetadataEngine) -> None:
+    def __init__(self, backend: SpreadBackend, metadata: SqliteEngine) -> None:
         self._backend = backend
         self._disk = backend.backend
         self._metadata = metadata
@@ -88,18 +96,19 @@ class Repair:
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
         self._search, count = CopySearch(self._backend), CopyCount()
         self._substitutes = Substitutes(self._backend, self._search)
-        parts = [
-            endings async for endings, names in self._parts() if await self._count(endings, names, count)
-        ]
+        ranges = []
+        async for endings, names in slice_ranges(self._backend, self._metadata):
+            if await self._count(endings, names, count):
+                ranges.append(endings)
         # Only an attempt to fetch a blob shows that it has no copy. Until then the last result holds.
         count.lost = min(self.count.lost, count.too_few)
         count.unreachable = min(self.count.unreachable, count.too_few - count.lost)
         count.fault = self.count.fault
         self.count, self._rest = count, CopyCount(kept=count.kept)
         counted()
-        for endings in parts:
+        for endings in ranges:
             if not self._is_outdated:
-                await self._mend(endings, await self._names(endings))
+                await self._mend(endings)
         if not self._is_outdated:
             self.count = self._rest
         if created := self._substitutes.created:
@@ -118,111 +127,97 @@ class Repair:
     def _is_outdated(self) -> bool:
         return self._layout != self._backend.membership.layout
 
-    async def _names(self, endings: range) -> set[str]:
-        return set(filter(NAME.fullmatch, await self._disk.names(endings)))
-
-    async def _parts(self) -> AsyncIterator[tuple[range, set[str]]]:
-        """Ranges of slices, each with the files of this node in it."""
-        first, names = 0, set[str]()
-        for at in ENDINGS[::FOLDERS]:
-            names |= await self._names(range(at, end := at + FOLDERS))
-            if len(names) >= SLICE or end == ENDINGS.stop:
-                yield range(first, end), names
-                first, names = end, set()
+    async def _compare(self, endings: range, names: set[str]) -> Comparison:
+        """``names``: the files of this node in the slices ``endings``."""
+        comparison = Comparison()
+        seen = set[str]()
+        async for blob in self._metadata.blobs(endings):
+            is_here = blob.name in names
+            is_holder = self._backend.copies.keeps(blob.name)
+            if blob.name in seen or not (is_here or is_holder):
+                continue
+            seen.add(blob.name)
+            if not is_here:
+                comparison.missing.append(blob)
+            elif not is_holder:
+                comparison.surplus.append(blob)
+            else:
+                comparison.kept += 1
+                if comparison.kept <= SAMPLES:
+                    self._backend.add_sample(blob)
+        comparison.unreferenced = names - seen
+        return comparison
 
     async def _count(self, endings: range, names: set[str], count: CopyCount) -> bool:
         """Add the slices ``endings`` to a count. Returns whether there is something to mend."""
-        backend, before = self._backend, count.missing + count.passed_over + count.surplus
-        seen, missing = set[str](), list[Blob]()
-        async for blob in self._metadata.blobs(endings):
-            if blob.name in names and blob.name not in seen:
-                seen.add(blob.name)
-                if not backend.copies.keeps(blob.name):
-                    count.surplus += 1
-                    continue
-                count.kept += 1
-                if count.kept <= SAMPLES:
-                    backend.add_sample(blob)
-            elif blob.name not in seen and backend.copies.keeps(blob.name):
-                seen.add(blob.name)
-                missing.append(blob)
-                if len(missing) >= BATCH:
-                    await self._count_missing(missing, count)
-                    missing = []
-        await self._count_missing(missing, count)
-        return count.missing + count.passed_over + count.surplus > before or not names <= seen
+        comparison = await self._compare(endings, names)
+        count.kept += comparison.kept
+        count.surplus += len(comparison.surplus)
+        await self._in_batches(comparison.missing, partial(self._count_missing, count))
+        return bool(comparison.missing or comparison.surplus or comparison.unreferenced)
 
-    async def _count_missing(self, blobs: Sequence[Blob], count: CopyCount) -> None:
-        copies = await self._copies_of_missing(blobs)
-        has_all_disks = not copies or not await self._backend.missing_disks()
+    async def _count_missing(
+        self, count: CopyCount, blobs: Sequence[Blob], copies: Mapping[str, int]
+    ) -> None:
+        has_all_disks = not await self._backend.missing_disks()
         for blob in blobs:
-            if blob.name not in copies:
-                continue
             if has_all_disks and copies[blob.name] and not await self._backend.copies.room.fits(blob.size):
                 count.add_passed_over(blob.size)
             else:
                 count.missing += 1
-        count.too_few += sum(number < self._backend.copies.replicas for number in copies.values())
+            count.too_few += copies[blob.name] < self._backend.copies.replicas
 
-    async def _copies_of_missing(self, blobs: Sequence[Blob]) -> dict[str, int]:
-        """The copies on other nodes, by name. Blobs that have arrived or were deleted are left out."""
-        absent = {blob.name: blob for blob in blobs if not await self._backend.has(blob)}
-        if not absent:
-            return {}
-        used = {holder.blob for holder in await self._metadata.holders(list(absent))}
-        return await self._search.count([absent[name] for name in used], self._backend.copies.replicas)
+    async def _in_batches(
+        self, missing: Sequence[Blob], work: Callable[[Sequence[Blob], Mapping[str, int]], Awaitable[None]]
+    ) -> None:
+        """Call ``work`` with the blobs that are still missing, and their numbers of copies on other nodes.
 
-    async def _mend(self, endings: range, names: set[str]) -> None:
-        """Mend the slices ``endings``. ``names``: the files of this node in these slices."""
-        named, missing, surplus = set[str](), dict[str, Blob](), dict[str, Blob]()
-        async for blob in self._metadata.blobs(endings):
-            if blob.name in names:
-                named.add(blob.name)
-                if not self._backend.copies.keeps(blob.name):
-                    surplus[blob.name] = blob
-            elif self._backend.copies.keeps(blob.name):
-                missing[blob.name] = blob
-                if len(missing) >= BATCH:
-                    names.update(missing)
-                    named.update(missing)
-                    await self._fetch(missing)
-                    missing = {}
-        await self._fetch(missing)
-        for batch in batches(list(surplus.values()), BATCH):
-            await self._let_go(batch)
-        await self._remove_strangers(endings, names - named)
-
-    async def _fetch(self, missing: dict[str, Blob]) -> None:
-        """Fetch the blobs that the metadata still contains, those with the fewest copies first."""
-        if not missing or self._is_outdated:
-            return
-        with self._metadata.reading():
-            copies = await self._copies_of_missing(list(missing.values()))
-            if await self._backend.missing_disks():
-                self._leave_missing(copies.values())
+        Their objects may have been deleted since the scan. Such a blob has a record of garbage until all
+        nodes have removed their copies. So only blobs without any copy need another scan.
+        """
+        without_copy: list[Blob] = []
+        for batch in batches(missing, BATCH):
+            with self._metadata.reading():
+                deleted = await self._metadata.garbage_among([blob.name for blob in batch])
+                absent = [
+                    blob for blob in batch if blob.name not in deleted and not await self._backend.has(blob)
+                ]
+                copies = await self._search.count(absent, self._backend.copies.replicas)
+                without_copy += [blob for blob in absent if not copies[blob.name]]
+                await work([blob for blob in absent if copies[blob.name]], copies)
+            if self._is_outdated:
                 return
-            without_room: list[Blob] = []
+        if without_copy:
+            with self._metadata.reading():
+                holders = await self._metadata.holders([blob.name for blob in without_copy])
+                copies = {holder.blob: 0 for holder in holders}
+                await work([blob for blob in without_copy if blob.name in copies], copies)
 
-            async def fetch(name: str) -> None:
-                if await self._backend.has(missing[name]):  # its disk has just returned
-                    self._rest.kept += 1
-                elif not await self._fetch_one(missing[name], copies[name]):
-                    without_room.append(missing[name])
+    async def _mend(self, endings: range) -> None:
+        comparison = await self._compare(endings, await stored_names(self._backend, endings))
+        await self._in_batches(comparison.missing, self._fetch)
+        for batch in batches(comparison.surplus, BATCH):
+            await self._let_go(batch)
+        await self._remove_strangers(endings, comparison.unreferenced)
 
-            await self._for_each(sorted(copies, key=copies.__getitem__), fetch)
-            await self._pass_over(without_room, copies)
+    async def _fetch(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
+        """Fetch blobs, those with the fewest copies first."""
+        if not blobs:
+            return
+        if await self._backend.missing_disks():
+            self._leave_missing(copies[blob.name] for blob in blobs)
+            return
+        without_room: list[Blob] = []
 
-    async def _for_each(self, names: Iterable[str], work: Callable[[str], Awaitable[None]]) -> None:
-        wanted = iter(names)
+        async def fetch(blob: Blob) -> None:
+            if await self._backend.has(blob):  # its disk has just returned
+                self._rest.kept += 1
+            elif not await self._fetch_one(blob, copies[blob.name]):
+                without_room.append(blob)
 
-        async def worker() -> None:
-            for name in wanted:
-                if not self._is_outdated:
-                    await work(name)
-
-        async with asyncio.TaskGroup() as group:
-            for _ in range(AT_ONCE):
-                group.create_task(worker())
+        by_urgency = sorted(blobs, key=lambda blob: copies[blob.name])
+        await for_each(by_urgency, fetch, until=lambda: self._is_outdated)
+        await self._pass_over(without_room, copies)
 
     def _leave_missing(self, copies: Iterable[int]) -> None:
         """Count blobs that may be on a missing disk. ``copies``: their numbers on other nodes."""
@@ -245,7 +240,7 @@ class Repair:
             elif copies[name] < replicas:
                 self.count.too_few = max(self.count.too_few - 1, 0)
 
-        await self._for_each(unsure, provide)
+        await for_each(unsure, provide, until=lambda: self._is_outdated)
         rest.fault = rest.fault or self._substitutes.fault
         for blob in blobs:
             rest.add_passed_over(blob.size)
@@ -307,8 +302,7 @@ class Repair:
         with contextlib.suppress(StorageFault, MetadataBusy, MetadataUnavailable):
             strangers = set(names) - set(await self._backend.in_flight())
             await self._metadata.current()
-            for batch in batches(list(strangers), BATCH):
-                strangers -= await self._metadata.known(batch)
+            strangers -= await self._metadata.known(list(strangers))
             for name in strangers & set(await self._disk.names(endings)):
                 moved = await self._disk.set_aside(name, Aside.TRASH)
                 log.warning("blob %s belongs to no object and was moved to %s", name, moved)

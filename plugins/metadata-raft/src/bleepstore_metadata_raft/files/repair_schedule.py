@@ -20,7 +20,7 @@ import contextlib
 from collections.abc import Sequence
 from time import monotonic
 
-from bleepstore.metadata import MetadataEngine
+from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Measure, StorageFault, Unavailable
 from bleepstore.turns import is_set_within
 
@@ -43,7 +43,7 @@ POLL_INTERVAL = 1.0
 class RepairSchedule:
     """Decides when this node repairs missing copies."""
 
-    def __init__(self, backend: SpreadBackend, metadata: MetadataEngine) -> None:
+    def __init__(self, backend: SpreadBackend, metadata: SqliteEngine) -> None:
         self.backend = backend
         self.repair = Repair(backend, metadata)
         self.fetching, self.draining = Progress(), Progress()

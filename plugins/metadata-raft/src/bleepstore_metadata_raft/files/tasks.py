@@ -61,6 +61,7 @@ def _spread(services: Services) -> SpreadBackend | None:
 def _schedule(services: Services) -> RepairSchedule | None:
     """The rounds of this node, or ``None`` if all nodes use the same storage."""
     if RepairSchedule not in services.shared and (backend := _spread(services)) is not None:
+        assert isinstance(services.metadata, RaftEngine)
         services.shared[RepairSchedule] = RepairSchedule(backend, services.metadata)
     return services.shared.get(RepairSchedule)
 

@@ -1,0 +1,34 @@
+"""Divides the work on many blobs."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from typing import TypeVar
+
+AT_ONCE = 4
+"""Blobs that are copied at the same time."""
+
+T = TypeVar("T")
+
+
+def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
+    for at in range(0, len(items), size):
+        yield items[at : at + size]
+
+
+async def for_each(
+    items: Iterable[T], work: Callable[[T], Awaitable[None]], *, until: Callable[[], bool]
+) -> None:
+    """Call ``work`` for a few items at a time. Once ``until`` returns true, no further call begins."""
+    remaining = iter(items)
+
+    async def worker() -> None:
+        for item in remaining:
+            if until():
+                return
+            await work(item)
+
+    async with asyncio.TaskGroup() as group:
+        for _ in range(AT_ONCE):
+            group.create_task(worker())
