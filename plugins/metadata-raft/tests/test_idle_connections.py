@@ -21,9 +21,9 @@ async def test_idle_connection_with_a_408_is_not_used():
         client.keep(address, first)
         await async_wait_for(lambda: accepted)
         accepted[0].write(b"HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n")
-        await async_wait_for(lambda: first[0]._buffer)
+        await async_wait_for(lambda: first.message.has_begun)
         second = await client.connect(address)
         await async_wait_for(lambda: second is first or len(accepted) == 2)
-        for writer in (second[1], *accepted):
+        for writer in (second, *accepted):
             writer.close()
     assert second is not first

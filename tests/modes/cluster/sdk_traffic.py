@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -31,10 +32,13 @@ def connect(url: str) -> Any:
 
 
 @contextmanager
-def traffic(url: str, objects: dict[str, bytes] | None = None) -> Iterator[list[tuple[float, float]]]:
+def traffic(
+    url: str, objects: dict[str, bytes] | None = None, *, large: int = 0
+) -> Iterator[list[tuple[float, float]]]:
     """Clients write, read and delete until the block ends; yields when writes were sent and answered.
 
-    With ``objects``, they keep two of three objects, and add them to it. Raises what a client saw.
+    With ``objects``, they keep two of three objects, and add them to it. ``large``: the size in bytes of
+    every eighth object. Raises what a client saw.
     """
     writes, seen, ending = list[tuple[float, float]](), list[Exception](), threading.Event()
 
@@ -51,6 +55,8 @@ def traffic(url: str, objects: dict[str, bytes] | None = None) -> Iterator[list[
                     return
                 place = {"Bucket": "bucket", "Key": f"{threading.get_ident()}-{number}"}
                 body = place["Key"].encode() * (1 + number % 2 * 3000)  # every other one is a file
+                if large and number % 8 == 1:
+                    body = random.Random(place["Key"]).randbytes(large)
                 write(s3.put_object, **place, Body=body)
                 assert s3.get_object(**place)["Body"].read() == body
                 if objects is not None and number % 3:

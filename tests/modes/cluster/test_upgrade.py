@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import random
+from collections.abc import Mapping
 from contextlib import closing
-from itertools import cycle
+from itertools import cycle, product
 from pathlib import Path
 
 import pytest
@@ -32,6 +34,8 @@ RELEASES = (WITHOUT_ENCRYPTION, "d012972", "bc53116", "75fe60f", LAST_RELEASE)
 """The earlier releases with clusters."""
 LARGE = b"large" * 20_000
 """A file, and no part of the log."""
+MANY_FRAMES = 3_000_001
+"""The size of a file that the nodes send in many frames."""
 
 
 def write_and_read(nodes: list[Node], name: str) -> None:
@@ -108,7 +112,7 @@ def test_rolling_upgrade_from_0_6_under_writes_loses_and_refuses_nothing(
             count = len(objects)
             wait_for(lambda: len(objects) > count + 10, "acknowledged writes")
 
-        with traffic(url, objects):
+        with traffic(url, objects, large=MANY_FRAMES):
             for node in nodes:
                 wait_for(lambda: are_whole(nodes), "nodes in service")
                 wait_for_writes()
@@ -127,7 +131,48 @@ def test_rolling_upgrade_from_0_6_under_writes_loses_and_refuses_nothing(
             assert one.get_object(Bucket="bucket", Key=key)["Body"].read() == body
         wait_for(lambda: nodes[0].tables() == nodes[1].tables() == nodes[2].tables(), "equal tables")
         assert bool(problems(nodes[0], "log-not-encrypted")) == uses_tls
-        assert [text for node in nodes for text in node.tracebacks] == []
+        check_no_transfer_was_refused(nodes)
+
+
+def test_node_goes_back_to_0_6_while_its_peers_remember_its_offer_of_blake3(tmp_path: Path) -> None:
+    """The clients do not retry, and each write needs all nodes, so no failed transfer stays hidden."""
+    code = environment_of("8492c8f", tmp_path / "code")
+    body = random.Random(0).randbytes(MANY_FRAMES)
+    with running(tmp_path, None, codes=[code], storage={"replicas": 3, "sync": 3}) as nodes:
+        changing, *peers = nodes
+        client(changing).create_bucket(Bucket="upgraded")
+        writer, reader = (client(node, attempts=1) for node in peers)
+
+        def restart(next_code: Mapping[str, str]) -> None:
+            assert changing.stop() == 0
+            changing.code = next_code
+            changing.start()
+            wait_for(lambda: are_whole(nodes), "nodes in service")
+
+        restart({})
+        for s3, key in product((writer, reader), ("first", "second")):
+            s3.put_object(Bucket="upgraded", Key=key, Body=body)
+        restart(code)
+        assert runs_release(changing.process.pid, "8492c8f")
+
+        writer.put_object(Bucket="upgraded", Key="third", Body=body)
+        for node in peers:  # only the node with 0.6 keeps its copies
+            for path in (node.directory / "data/objects/blobs").glob("*/*"):
+                path.unlink(missing_ok=True)
+        for s3, key in product((reader, writer), ("first", "second", "third")):
+            assert s3.get_object(Bucket="upgraded", Key=key)["Body"].read() == body
+        client(changing, attempts=1).put_object(Bucket="upgraded", Key="fourth", Body=body)
+        check_no_transfer_was_refused(nodes)
+
+
+def check_no_transfer_was_refused(nodes: list[Node]) -> None:
+    """No node has taken a frame for forged, or a copy for damaged."""
+    for node in nodes:
+        assert node.tracebacks == []
+        assert [name for name in node.files() if name.startswith("quarantine/")] == []
+        printed = "".join(log.read_text() for log in (node.earlier, node.log) if log.exists())
+        for complaint in ("changed in transit", "is malformed", "is not signed", "replaced by a copy"):
+            assert complaint not in printed
 
 
 def replace_database(node: Node) -> None:

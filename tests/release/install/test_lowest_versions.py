@@ -30,6 +30,7 @@ SUITES = (
     "core/tests/s3/test_complete.py",
     "core/tests/s3/test_post_form.py",
     "core/tests/test_printing.py",
+    "plugins/metadata-raft/tests/test_internal_http.py",
     "plugins/metadata-raft/tests/test_log_entry.py",
     "plugins/metadata-raft/tests/test_logs.py",
 )

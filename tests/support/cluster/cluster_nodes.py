@@ -232,8 +232,8 @@ def install_plugins(folder: Path) -> dict[str, str]:
     return {"PYTHONPATH": f"{folder}:{ROOT}"}
 
 
-def client(node: ServerProcess) -> Any:
-    """boto3 as the first account, with patience for elections."""
+def client(node: ServerProcess, *, attempts: int = 20) -> Any:
+    """boto3 as the first account, by default with patience for elections."""
     import boto3
     from botocore.config import Config
 
@@ -244,7 +244,7 @@ def client(node: ServerProcess) -> Any:
         aws_access_key_id=account.access_key,
         aws_secret_access_key=account.secret_key,
         region_name="us-east-1",
-        config=Config(retries={"total_max_attempts": 20}),
+        config=Config(retries={"total_max_attempts": attempts}),
     )
 
 

@@ -70,7 +70,7 @@ class Node:
 
     async def kill(self) -> None:
         """Close all connections, and accept no others."""
-        for connection in list(self.server.state.connections):
+        for connection in list(self.server.connections):
             connection.transport.abort()
         await self._open.aclose()
 

@@ -261,7 +261,7 @@ async def test_request_on_closed_connection_raises_unavailable(cluster):
     call = await cluster["a"].files.client.call(
         cluster["b"].membership.me, "PUT", f"/blobs/{0:032x}", body=True
     )
-    call._connection[1].transport.abort()
+    call._connection.transport.abort()
     await asyncio.sleep(0.01)
     with pytest.raises(Unavailable):
         await call.answer()

@@ -1,13 +1,16 @@
 """Requests without the secret are refused, and so is data that was changed in transit."""
 
+import hmac
 import random
 
 import httpx
 import pytest
+from blake3 import blake3
 from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.internal_http.signing import (
     FRAME,
     WINDOW,
+    Algorithm,
     Forged,
     Frames,
     Signature,
@@ -22,22 +25,30 @@ from tests.support.certificates import Authority
 from .conftest import SECRET, Cluster, Node
 
 NAME = "0" * 32
+KEY = bytes(range(32))
+each_algorithm = pytest.mark.parametrize("algorithm", Algorithm)
 
 
+def sealed(frames: Frames, data: bytes) -> bytes:
+    return b"".join(head + piece for head, piece in frames.seal(data))
+
+
+@each_algorithm
 @given(st.lists(st.binary(max_size=40), max_size=5), st.integers(1, 50))
-def test_body_is_unchanged_however_frames_are_split(pieces, step):
-    sealing, opening = Frames(b"key"), Frames(b"key")
-    sent = b"".join(part for piece in pieces for part in sealing.seal(piece)) + sealing.end()
+def test_body_is_unchanged_however_frames_are_split(algorithm, pieces, step):
+    sealing, opening = Frames(KEY, algorithm), Frames(KEY, algorithm)
+    sent = b"".join(sealed(sealing, piece) for piece in pieces) + sealing.end()
     received = [piece for at in range(0, len(sent), step) for piece in opening.open(sent[at : at + step])]
     assert b"".join(received) == b"".join(pieces)
     assert opening.ended
 
 
+@each_algorithm
 @given(st.randoms(use_true_random=False))
-def test_changed_body_is_refused_before_any_byte_is_returned(random: random.Random):
-    sealing = Frames(b"key")
-    frames = [b"".join(sealing.seal(bytes([n]) * 10)) for n in range(4)] + [sealing.end()]
-    match random.randrange(3):
+def test_changed_body_is_refused_before_any_byte_is_returned(algorithm, random: random.Random):
+    sealing = Frames(KEY, algorithm)
+    frames = [sealed(sealing, bytes([n]) * 10) for n in range(4)] + [sealing.end()]
+    match random.randrange(5):
         case 0:  # a bit
             n = random.randrange(5)
             changed = bytearray(frames[n])
@@ -49,7 +60,13 @@ def test_changed_body_is_refused_before_any_byte_is_returned(random: random.Rand
         case 2:  # a frame less
             n = random.randrange(5)
             del frames[n]
-    opening, received = Frames(b"key"), b""
+        case 3:  # a frame twice
+            n = random.randrange(4)
+            frames.insert(n, frames[n])
+        case 4:  # the end is missing
+            body = b"".join(frames)
+            frames = [body[: random.randrange(len(body))]]
+    opening, received = Frames(KEY, algorithm), b""
     try:
         for piece in opening.open(b"".join(frames)):
             received += piece
@@ -59,10 +76,37 @@ def test_changed_body_is_refused_before_any_byte_is_returned(random: random.Rand
     assert b"".join(bytes([n]) * 10 for n in range(4)).startswith(received)
 
 
-def test_long_pieces_become_several_frames():
-    sealing, opening = Frames(b"key"), Frames(b"key")
-    parts = list(sealing.seal(bytes(2 * FRAME + 1)))
-    assert [len(piece) for part in parts for piece in opening.open(part)] == [FRAME, FRAME, 1]
+@each_algorithm
+def test_long_pieces_become_several_frames(algorithm):
+    body = sealed(Frames(KEY, algorithm), bytes(2 * FRAME + 1))
+    assert [len(piece) for piece in Frames(KEY, algorithm).open(body)] == [FRAME, FRAME, 1]
+
+
+@each_algorithm
+def test_oversized_frame_and_data_after_the_end_are_refused(algorithm):
+    for body in ((FRAME + 1).to_bytes(4) + bytes(32), Frames(KEY, algorithm).end() + b"x"):
+        with pytest.raises(Forged):
+            list(Frames(KEY, algorithm).open(body))
+
+
+def test_signatures_and_keys_match_the_specification():
+    """Other releases compute the same values."""
+
+    def mac(key: bytes, data: bytes) -> bytes:
+        return hmac.digest(key, data, "sha256")
+
+    signature = Signature(SECRET, "PUT", "/path", "a", "b", "stamp")
+    key = mac(SECRET, b"PUT\n/path\na\nb\nstamp")
+    assert signature.of_request() == mac(key, b"request").hex()
+    assert signature.of_reply(200) == mac(key, b"reply 200").hex()
+    assert signature.of_offer() == mac(key, b"offer blake3").hex()
+    length = (4).to_bytes(4)
+    position = bytes(8) + length
+    for purpose, frames in (b"request body", signature.request_body), (b"reply body", signature.reply_body):
+        expected = mac(mac(key, purpose), position + b"data")
+        assert sealed(frames(Algorithm.HMAC), b"data") == length + expected + b"data"
+        expected = blake3(b"data" + position, key=mac(key, purpose + b" blake3")).digest()
+        assert sealed(frames(Algorithm.BLAKE3), b"data") == length + expected + b"data"
 
 
 def test_stamp_is_accepted_once_and_only_while_recent():

@@ -1,4 +1,4 @@
-"""Sends requests to other nodes: HTTP with h11, which uvicorn also uses, over the streams of asyncio.
+"""Sends requests to other nodes.
 
 Connections are reused. If a node does not answer correctly, callers get
 :class:`~bleepstore.storage.Unavailable` and can ask another one. Other faults come from the node itself.
@@ -13,16 +13,25 @@ import asyncio
 import json
 import ssl
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import closing
-from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
-import h11
+import httptools
 from bleepstore.storage import Buffer, StorageFault, Unavailable
 
+from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection
 from bleepstore_metadata_raft.internal_http.faults import REFUSAL, SECRET, OtherSecret, fault_of
-from bleepstore_metadata_raft.internal_http.signing import Forged, Frames, Signature, new_stamp
+from bleepstore_metadata_raft.internal_http.signing import (
+    ALGORITHM,
+    OFFER,
+    Algorithm,
+    Forged,
+    Frames,
+    Signature,
+    matches,
+    new_stamp,
+)
 from bleepstore_metadata_raft.membership import Member, Membership
 
 CONNECT_TIMEOUT = 2.0
@@ -35,18 +44,21 @@ IDLE = 16
 """Maximum number of idle connections to a node."""
 ANSWER = 16 * 1024 * 1024
 """Maximum size in bytes of an answer that is not a blob."""
-READ = 256 * 1024
 NO_REPLY = "it closed the connection without a reply: it has stopped, or its cluster.tls differs"
 
-T = TypeVar("T")
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter, h11.Connection]
 
+class ClientConnection(Connection[httptools.HttpResponseParser]):
+    """A connection to the server of another node."""
 
-def _is_usable(connection: Connection) -> bool:
-    """Whether an idle connection is open and silent. A proxy may send 408 before it closes one."""
-    reader, writer, http = connection
-    has_unread = reader._buffer or http.trailing_data[0]  # type: ignore[attr-defined]
-    return not (has_unread or reader.at_eof() or writer.is_closing())
+    def __init__(self) -> None:
+        super().__init__(httptools.HttpResponseParser)
+        self.offers_blake3 = False
+        """Whether the last reply on this connection offered BLAKE3."""
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether an idle connection is open and silent. A proxy may send 408 before it closes one."""
+        return self.is_open and not self.message.has_begun
 
 
 class Client:
@@ -56,18 +68,33 @@ class Client:
         self.membership = membership
         self.secret = secret
         self._tls = tls
-        self._idle: dict[str, list[Connection]] = {}
+        self.blake3_addresses: set[str] = set()
+        """The addresses whose last reply offered BLAKE3."""
+        self._idle: dict[str, list[ClientConnection]] = {}
         self._is_closed = False
 
     async def call(self, member: Member, method: str, path: str, *, body: bool = False) -> Call:
         """Send the head of a request. With ``body``, the caller then writes the body. Raises StorageFault."""
-        call = Call(self, member, method, path)
         try:
-            await call.begin(body=body)
-        except BaseException:
-            call.close()
-            raise
-        return call
+            connection = await self.connect(member.address)
+        except OSError as error:
+            raise _unavailable(member, error) from error
+        algorithm = self._algorithm(member.address, connection, body=body)
+        try:
+            return Call(self, member, connection, method, path, algorithm=algorithm, body=body)
+        except ValueError as error:
+            connection.abort()
+            raise _unavailable(member, error) from error
+
+    def _algorithm(self, address: str, connection: ClientConnection, *, body: bool) -> Algorithm:
+        """Choose the algorithm for the frames of a request and its reply."""
+        if address not in self.blake3_addresses:
+            return Algorithm.HMAC
+        # The node may have gone back to 0.6 since its offer. Its reply shows that, but too late for a body,
+        # which cannot be sent again. An offer on this connection is from the process that will read the body.
+        if body and not connection.offers_blake3:
+            return Algorithm.HMAC
+        return Algorithm.BLAKE3
 
     async def ask(self, member: Member, method: str, path: str, question: Any = None) -> Any:
         """Send a value as JSON, and return the answer. Raises StorageFault."""
@@ -82,164 +109,172 @@ class Client:
                     raise Unavailable(f"{member} sends too much")
         return json.loads(data) if data else None
 
-    async def connect(self, address: str) -> Connection:
+    async def connect(self, address: str) -> ClientConnection:
         """An idle connection, or a new one. Raises OSError."""
         idle = self._idle.get(address, [])
         while idle:
             connection = idle.pop()
-            if _is_usable(connection):
+            if connection.is_usable:
                 return connection
-            connection[1].close()
+            connection.abort()
         host, _, port = address.rpartition(":")
         # Secret and certificate identify a member. Host names are not checked: members may have any address.
         name = "" if self._tls is not None else None
         async with asyncio.timeout(CONNECT_TIMEOUT):
-            reader, writer = await asyncio.open_connection(
-                host.strip("[]"), int(port), ssl=self._tls, server_hostname=name, limit=4 * READ
+            _, connection = await asyncio.get_running_loop().create_connection(
+                ClientConnection, host.strip("[]"), int(port), ssl=self._tls, server_hostname=name
             )
-        return reader, writer, h11.Connection(h11.CLIENT)
+        return connection
 
-    def keep(self, address: str, connection: Connection) -> None:
+    def keep(self, address: str, connection: ClientConnection) -> None:
         """Keep an idle connection for further requests."""
         idle = self._idle.setdefault(address, [])
         if len(idle) < IDLE and not self._is_closed:
             idle.append(connection)
         else:
-            connection[1].close()
+            connection.abort()
 
     def close(self) -> None:
         """Close all idle connections, and keep no others. Idempotent."""
         self._is_closed = True
         for idle in self._idle.values():
             while idle:
-                writer = idle.pop()[1]
-                # With TLS, ``close`` alone would keep the socket until the other node has answered.
-                writer.transport.abort()
-                writer.close()
+                idle.pop().abort()
 
 
 class Call:
     """A request and its reply: ``write`` the body, wait for the ``answer``, and iterate over its data."""
 
-    def __init__(self, client: Client, member: Member, method: str, path: str) -> None:
+    def __init__(
+        self,
+        client: Client,
+        member: Member,
+        connection: ClientConnection,
+        method: str,
+        path: str,
+        *,
+        algorithm: Algorithm,
+        body: bool,
+    ) -> None:
+        """Send the head of the request. Raises ValueError."""
         self.member = member
         self.timeout = PROGRESS_TIMEOUT
         """Seconds in which the node must send some data."""
         self._client = client
-        self._method = method
-        self._path = path
-        self._me = client.membership.me.id
-        self._stamp = new_stamp(time.time())
-        self._signature = Signature(client.secret, method, path, self._me, member.id, self._stamp)
+        self._connection: ClientConnection | None = connection
+        self._algorithm = algorithm
+        if algorithm is not Algorithm.HMAC:
+            separator = "&" if "?" in path else "?"
+            path = f"{path}{separator}{ALGORITHM}={algorithm}"
+        me = client.membership.me.id
+        stamp = new_stamp(time.time())
+        self._signature = Signature(client.secret, method, path, me, member.id, stamp)
+        headers = {
+            "host": member.address,
+            "x-bleepstore-node": me,
+            "x-bleepstore-stamp": stamp,
+            "x-bleepstore-signature": self._signature.of_request(),
+        }
         self._sealed: Frames | None = None
-        self._connection: Connection | None = None
-
-    async def begin(self, *, body: bool) -> None:
-        """Connect, and send the head of the request."""
-        headers = [
-            ("host", self.member.address),
-            ("x-bleepstore-node", self._me),
-            ("x-bleepstore-stamp", self._stamp),
-            ("x-bleepstore-signature", self._signature.of_request()),
-        ]
         if body:
-            self._sealed = self._signature.request_body()
-            headers.append(("transfer-encoding", "chunked"))
-        try:
-            self._connection = await self._client.connect(self.member.address)
-        except (OSError, TimeoutError) as error:
-            raise self._lost(error) from error
-        await self._send(h11.Request(method=self._method, target=self._path, headers=headers))
+            self._sealed = self._signature.request_body(algorithm)
+            headers["transfer-encoding"] = "chunked"
+        connection.send_head(f"{method} {path} HTTP/1.1", headers)
 
     async def write(self, data: Buffer) -> None:
         """Send a part of the body. Waits if the node is slower. The buffer may be reused after return."""
         assert self._sealed is not None
-        for piece in self._sealed.seal(data):
-            await self._send(h11.Data(data=piece))
+        connection = self._own_connection()
+        for head, piece in self._sealed.seal(bytes(data)):
+            if not connection.is_open:
+                raise self._lost(connection.fault or CLOSED)
+            connection.send_chunk(head, piece)
+            while connection.is_congested:
+                await self._wait(PROGRESS_TIMEOUT)
 
     async def answer(self) -> None:
         """End the body, and wait for the head of the reply. Raises the fault in the reply."""
+        connection = self._own_connection()
         if self._sealed is not None:
-            await self._send(h11.Data(data=self._sealed.end()))
-        await self._send(h11.EndOfMessage())
-        reply = await self._next()
-        if not isinstance(reply, h11.Response):
-            raise self._lost("no reply")
-        headers = dict(reply.headers)
-        if reply.status_code == 403 and headers.get(REFUSAL) == SECRET:
+            connection.send_chunk(self._sealed.end())
+            connection.end_body()
+        reply = connection.message
+        while not reply.has_head:
+            if connection.fault == CLOSED:
+                raise self._lost(NO_REPLY)
+            await self._wait(self.timeout)
+        status = connection.parser.get_status_code()
+        if status == 403 and reply.header(REFUSAL) == SECRET.encode():
             self.close()
             raise OtherSecret(f"{self.member}: has a different cluster.secret")
-        if headers.get(b"x-bleepstore-signature") != self._signature.of_reply(reply.status_code).encode():
-            raise self._lost(f"status {reply.status_code} without the signature of a member")
-        if reply.status_code != 200:
+        if not matches(reply.header("x-bleepstore-signature"), self._signature.of_reply(status)):
+            # A proxy answers for a node that restarts, and its other connections outlive that node.
+            self._client.blake3_addresses.discard(self.member.address)
+            raise self._lost(f"status {status} without the signature of a member")
+        self._note_offer(connection)
+        if status != 200:
             text = b"".join([piece async for piece in self]).decode()
-            raise fault_of(reply.status_code, f"{self.member}: {text}")
+            raise fault_of(status, f"{self.member}: {text}")
+
+    def _note_offer(self, connection: ClientConnection) -> None:
+        connection.offers_blake3 = matches(connection.message.header(OFFER), self._signature.of_offer())
+        if connection.offers_blake3:
+            self._client.blake3_addresses.add(self.member.address)
+        else:
+            self._client.blake3_addresses.discard(self.member.address)
+            self._algorithm = Algorithm.HMAC  # release 0.6 ignores the algorithm in the query
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the verified bytes of the reply's body. Raises Unavailable if the body is incomplete."""
-        frames = self._signature.reply_body()
-        while isinstance(event := await self._next(), h11.Data):
+        connection = self._own_connection()
+        reply = connection.message
+        frames = self._signature.reply_body(self._algorithm)
+        while reply.pieces or not reply.is_complete:
+            if not reply.pieces:
+                await self._wait(self.timeout)
+                continue
             try:
-                for piece in frames.open(event.data):
+                for piece in frames.open(connection.take_piece()):
                     yield piece
             except Forged as error:
                 raise self._lost(error) from error
         if not frames.ended:
             raise self._lost("the reply was cut off")
-        assert self._connection is not None
-        connection, self._connection = self._connection, None
-        if connection[2].states == {h11.CLIENT: h11.DONE, h11.SERVER: h11.DONE}:
-            connection[2].start_next_cycle()
+        if reply.keeps_alive:
+            self._connection = None
+            connection.expect_next_message()
             self._client.keep(self.member.address, connection)
         else:
-            connection[1].close()
+            self.close()
 
     def close(self) -> None:
         """Close the connection if the request is not finished. Idempotent."""
         if self._connection is not None:
-            self._connection[1].close()
+            self._connection.abort()
             self._connection = None
 
-    async def _send(self, event: h11.Event) -> None:
+    def _own_connection(self) -> ClientConnection:
         if self._connection is None:
             raise self._lost("the request was broken off")
-        _, writer, http = self._connection
-        if writer.is_closing():  # uvloop would raise RuntimeError
-            raise self._lost("the connection was closed")
-        try:
-            writer.writelines(http.send_with_data_passthrough(event) or ())
-            await self._in_time(writer.drain, PROGRESS_TIMEOUT)
-        except (OSError, TimeoutError, h11.ProtocolError) as error:
-            raise self._lost(error) from error
+        return self._connection
 
-    async def _next(self) -> Any:
-        if self._connection is None:
-            raise self._lost("the request was broken off")
-        reader, _, http = self._connection
-        try:
-            while (event := http.next_event()) is h11.NEED_DATA:
-                data = await self._in_time(partial(reader.read, READ), self.timeout)
-                if not data and http.their_state is h11.SEND_RESPONSE:
-                    raise self._lost(NO_REPLY)
-                http.receive_data(data)
-        except (OSError, TimeoutError, h11.ProtocolError) as error:
-            raise self._lost(error) from error
-        return event
-
-    async def _in_time(self, step: Callable[[], Awaitable[T]], seconds: float) -> T:
-        """Await a step with a timeout. The step may be called several times. Raises TimeoutError."""
+    async def _wait(self, seconds: float) -> None:
+        """Wait until the node sends or accepts data. Raises Unavailable."""
+        connection = self._own_connection()
+        if connection.fault:
+            raise self._lost(connection.fault)
         waited = 0.0
-        while True:
-            try:
-                async with asyncio.timeout(LOOK_INTERVAL):
-                    return await step()
-            except TimeoutError:
-                waited += LOOK_INTERVAL
-                has_left = self._client.membership.has_left(self.member.id)
-                if waited >= (LEFT_TIMEOUT if has_left else seconds):
-                    raise
+        while not await connection.wait(LOOK_INTERVAL):
+            waited += LOOK_INTERVAL
+            has_left = self._client.membership.has_left(self.member.id)
+            if waited >= (LEFT_TIMEOUT if has_left else seconds):
+                raise self._lost(TimeoutError())
 
     def _lost(self, why: object) -> StorageFault:
         self.close()
-        reason = str(why) or type(why).__name__
-        return Unavailable(f"{self.member}: {reason}")
+        return _unavailable(self.member, why)
+
+
+def _unavailable(member: Member, why: object) -> Unavailable:
+    reason = str(why) or type(why).__name__
+    return Unavailable(f"{member}: {reason}")

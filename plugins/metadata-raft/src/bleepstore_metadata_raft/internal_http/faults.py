@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bleepstore.storage import BackendFailed, BlobMissing, Damaged, OutOfSpace, StorageFault, Unavailable
 
-REFUSAL, SECRET = b"x-bleepstore-refusal", b"secret"
+REFUSAL, SECRET = "x-bleepstore-refusal", "secret"
 """Header of the reply to an unauthenticated request, and its value if the nodes have different secrets."""
 
 

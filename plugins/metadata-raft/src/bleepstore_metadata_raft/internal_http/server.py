@@ -1,36 +1,44 @@
 """The HTTP server for other nodes. It answers only requests that are signed with ``cluster.secret``.
 
-It uses uvicorn's connections with h11, which limits the size of the head of a request. It does not use
-uvicorn's server, because that installs signal handlers.
+Each connection has one task, which answers its requests in turn. The server does not use uvicorn, because
+ASGI would copy each frame several times, and send a small reply in several writes.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import hmac
 import json
 import logging
 import ssl
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
+from http import HTTPStatus
 from typing import Any, TypeAlias
 from urllib.parse import parse_qsl
 
-import uvicorn
+import httptools
 from bleepstore.storage import StorageFault, Unavailable
-from uvicorn.protocols.http.h11_impl import H11Protocol
-from uvicorn.server import ServerState
 
+from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection
 from bleepstore_metadata_raft.internal_http.faults import REFUSAL, SECRET, status_of
-from bleepstore_metadata_raft.internal_http.signing import Forged, Signature, Stamps
+from bleepstore_metadata_raft.internal_http.signing import (
+    ALGORITHM,
+    OFFER,
+    Algorithm,
+    Forged,
+    Frames,
+    Signature,
+    Stamps,
+    matches,
+)
 
 CONNECTIONS = 1000
 """Maximum number of open connections. Requests on further ones get 503."""
 KEEP_ALIVE = 600
-"""Seconds after which an idle connection is closed. Clients usually close it earlier."""
+"""Seconds in which the head of the next request must arrive. Clients usually close a connection earlier."""
 QUESTION = 16 * 1024 * 1024
 """Maximum size in bytes of a request body that is not a blob."""
 STOP_TIMEOUT = 5.0
@@ -59,6 +67,7 @@ class Incoming:
         return json.loads(data)
 
 
+ServerConnection: TypeAlias = Connection[httptools.HttpRequestParser]
 Answer: TypeAlias = AsyncIterator[bytes] | bytes
 Handler: TypeAlias = Callable[[Incoming], Awaitable[Answer]]
 Routes: TypeAlias = Mapping[tuple[str, str], Handler]
@@ -79,72 +88,143 @@ class InternalServer:
         self._routes = routes
         self._tls = tls
         self._stamps = Stamps(time.time)
-        self.state = ServerState()
-        """The open connections."""
+        self.connections: dict[ServerConnection, asyncio.Task[None]] = {}
+        """The open connections and their tasks."""
+        self._busy: set[ServerConnection] = set()
+        self._is_listening = False
 
     @contextlib.asynccontextmanager
     async def listen(self, address: str) -> AsyncIterator[int]:
         """Answer requests at ``host:port`` during the block. Yields the port. Raises OSError."""
-        config = uvicorn.Config(
-            self,
-            ws="none",
-            lifespan="off",
-            log_config=None,
-            access_log=False,
-            proxy_headers=False,  # otherwise a local client chooses the address that is logged
-            workers=1,  # otherwise it reads WEB_CONCURRENCY
-            limit_concurrency=CONNECTIONS,
-            timeout_keep_alive=KEEP_ALIVE,
-        )
-        config.load()
-        state = self.state
         host, _, port = address.rpartition(":")
-        protocol = partial(H11Protocol, config, state, {})
+        protocol = partial(Connection, httptools.HttpRequestParser, self._accept)
+        self._is_listening = True
         server = await asyncio.get_running_loop().create_server(
             protocol, host.strip("[]"), int(port), ssl=self._tls
         )
         try:
             yield server.sockets[0].getsockname()[1]
         finally:
+            self._is_listening = False
             server.close()
-            for connection in list(state.connections):
-                connection.shutdown()
-            if state.tasks:
-                _, late = await asyncio.wait(state.tasks, timeout=STOP_TIMEOUT)
+            for connection in self.connections.keys() - self._busy:
+                connection.close()
+            if self.connections:
+                _, late = await asyncio.wait(self.connections.values(), timeout=STOP_TIMEOUT)
                 for task in late:
                     task.cancel()
 
-    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """Answer one request (ASGI)."""
-        headers = dict(scope["headers"])
-        path, query = scope["raw_path"].decode("ascii"), scope["query_string"].decode("ascii")
-        target = f"{path}?{query}" if query else path
+    def _accept(self, connection: ServerConnection) -> None:
+        self.connections[connection] = asyncio.create_task(self._serve(connection))
 
-        def header(name: str) -> str:
-            return str(headers.get(f"x-bleepstore-{name}".encode(), b"").decode("latin-1"))
-
-        stamp = header("stamp")
-        # New nodes and operators do not know the ids of nodes. They may send GET requests without one.
-        for name in (self._me, "") if scope["method"] == "GET" else (self._me,):
-            signature = Signature(self._secret, scope["method"], target, header("node"), name, stamp)
-            if valid := hmac.compare_digest(header("signature").encode(), signature.of_request().encode()):
-                break
+    async def _serve(self, connection: ServerConnection) -> None:
         try:
-            if not valid:
-                raise Forged("a request is not signed for this node with cluster.secret")
+            while self._is_listening and await _next_request(connection):
+                self._busy.add(connection)
+                await self._handle(connection)
+                self._busy.remove(connection)
+        except Exception:
+            log.exception("a reply to another node failed")
+        finally:
+            connection.close()
+            self._busy.discard(connection)
+            del self.connections[connection]
+
+    async def _handle(self, connection: ServerConnection) -> None:
+        """Answer the request whose head has arrived."""
+        if len(self.connections) > CONNECTIONS:
+            _refuse(connection, 503, f"more than {CONNECTIONS} connections are open")
+            return
+        request = connection.message
+        method = connection.parser.get_method().decode()
+        target = request.target.decode("latin-1")
+        signature = self._authenticate(connection, method, target)
+        if signature is None:
+            return
+
+        path, _, query_text = target.partition("?")
+        route, _, name = path[1:].partition("/")
+        query = dict(parse_qsl(query_text))
+        algorithm = Algorithm.HMAC
+        if query.pop(ALGORITHM, "") == Algorithm.BLAKE3:
+            algorithm = Algorithm.BLAKE3
+        incoming = Incoming(name=name, query=query, body=_body(connection, signature, algorithm))
+        try:
+            status, answer = await _answer(self._routes.get((method, f"/{route}")), incoming)
+        except Exception:
+            log.exception("a request from another node failed")
+            await _skip_body(connection)
+            _close_with(connection, 500, {})
+            return
+
+        # The other node reads the reply only after it has sent its whole body.
+        await _skip_body(connection)
+        connection.expect_next_message()
+        headers = {
+            "x-bleepstore-signature": signature.of_reply(status),
+            OFFER: signature.of_offer(),
+            "transfer-encoding": "chunked",
+        }
+        is_last = not (request.keeps_alive and self._is_listening)
+        if is_last:
+            headers["connection"] = "close"
+        connection.send_head(_status_line(status), headers)
+        await _send_answer(connection, signature.reply_body(algorithm), answer)
+        if is_last:
+            connection.close()
+
+    def _authenticate(self, connection: ServerConnection, method: str, target: str) -> Signature | None:
+        """Return the key of the request, or refuse the request and return ``None``."""
+        request = connection.message
+        sender = request.header("x-bleepstore-node").decode("latin-1")
+        stamp = request.header("x-bleepstore-stamp").decode("latin-1")
+        # New nodes and operators do not know the ids of nodes. They may send GET requests without one.
+        receivers = (self._me, "") if method == "GET" else (self._me,)
+        for receiver in receivers:
+            signature = Signature(self._secret, method, target, sender, receiver, stamp)
+            if matches(request.header("x-bleepstore-signature"), signature.of_request()):
+                break
+        else:
+            _refuse(connection, 403, "a request is not signed for this node with cluster.secret", SECRET)
+            return None
+        try:
             self._stamps.take(stamp)
         except Forged as error:
-            log.warning("refused: %s (from %s)", error, (scope["client"] or ("unknown",))[0])
-            refusal_headers = [(b"connection", b"close"), (REFUSAL, b"other" if valid else SECRET)]
-            await send({"type": "http.response.start", "status": 403, "headers": refusal_headers})
-            await send({"type": "http.response.body"})
-            return
-        _, first, *rest = path.split("/", 2)
-        handler = self._routes.get((scope["method"], f"/{first}"))
-        body = _body(signature, receive)
-        incoming = Incoming(name="".join(rest), query=dict(parse_qsl(query)), body=body)
-        status, answer = await _answer(handler, incoming)
-        await _reply(signature, status, answer, send)
+            _refuse(connection, 403, str(error))
+            return None
+        return signature
+
+
+async def _next_request(connection: ServerConnection) -> bool:
+    """Wait for the head of a request. Returns ``False`` if the connection must be closed."""
+    deadline = time.monotonic() + KEEP_ALIVE
+    while connection.is_open and not connection.message.has_head:
+        seconds = deadline - time.monotonic()
+        if seconds <= 0:
+            return False
+        await connection.wait(seconds)
+    if connection.transport.is_closing():
+        return False
+    if connection.fault:
+        _refuse(connection, 400, f"a connection, because {connection.fault}")
+        return False
+    return True
+
+
+def _refuse(connection: ServerConnection, status: int, reason: str, kind: str = "other") -> None:
+    peer = connection.transport.get_extra_info("peername") or ("unknown",)
+    log.warning("refused: %s (from %s)", reason, peer[0])
+    _close_with(connection, status, {REFUSAL: kind})
+
+
+def _close_with(connection: ServerConnection, status: int, headers: Mapping[str, str]) -> None:
+    """Send an unsigned reply without a body, and close the connection."""
+    connection.send_head(_status_line(status), {**headers, "connection": "close", "content-length": "0"})
+    connection.close()
+
+
+def _status_line(status: int) -> str:
+    return f"HTTP/1.1 {status} {HTTPStatus(status).phrase}"
 
 
 async def _answer(handler: Handler | None, incoming: Incoming) -> tuple[int, Answer]:
@@ -159,38 +239,59 @@ async def _answer(handler: Handler | None, incoming: Incoming) -> tuple[int, Ans
         return 400, b"the request is malformed"
 
 
-async def _body(signature: Signature, receive: Any) -> AsyncIterator[bytes]:
-    """Yield the verified bytes of the request body."""
-    frames = signature.request_body()
-    more = True
-    while more:
-        message = await receive()
-        if message["type"] == "http.disconnect":
+async def _next_piece(connection: ServerConnection) -> bytes | None:
+    """The next unverified piece of the request body. ``None`` at its end, or if the sender has given up."""
+    request = connection.message
+    while connection.is_open:
+        if request.pieces:
+            return connection.take_piece()
+        if request.is_complete:
             break
-        for piece in frames.open(message["body"]):
+        await connection.wait()  # no timeout: the body arrives at the speed of the S3 client
+    return None
+
+
+async def _body(
+    connection: ServerConnection, signature: Signature, algorithm: Algorithm
+) -> AsyncIterator[bytes]:
+    """Yield the verified bytes of the request body."""
+    frames = signature.request_body(algorithm)
+    while (received := await _next_piece(connection)) is not None:
+        for piece in frames.open(received):
             yield piece
-        more = message["more_body"]
     if not frames.ended:
         raise Unavailable("the request was cut off")
 
 
-async def _reply(signature: Signature, status: int, answer: Answer, send: Any) -> None:
-    """Send an answer. After an error the last frame is missing, so that the other node detects the error."""
-    headers = [(b"x-bleepstore-signature", signature.of_reply(status).encode())]
-    await send({"type": "http.response.start", "status": status, "headers": headers})
-    frames, end = signature.reply_body(), b""
+async def _skip_body(connection: ServerConnection) -> None:
+    while await _next_piece(connection) is not None:
+        pass
 
-    async def write(piece: bytes) -> None:
-        for part in frames.seal(piece):
-            await send({"type": "http.response.body", "body": part, "more_body": True})
 
+async def _send_answer(connection: ServerConnection, frames: Frames, answer: Answer) -> None:
+    """Send a body. After an error the last frame is missing, so that the other node detects the error."""
     try:
         if isinstance(answer, bytes):
-            await write(answer)
+            await _send_piece(connection, frames, answer)
         else:
             async for piece in answer:
-                await write(piece)
-        end = frames.end()
+                await _send_piece(connection, frames, piece)
+        connection.send_chunk(frames.end())
     except StorageFault as fault:
-        log.warning("a reply to another node was cut off: %s", fault)
-    await send({"type": "http.response.body", "body": end})
+        # A node closes the connection whenever its S3 client cancels a download.
+        if connection.is_open:
+            log.warning("a reply to another node was cut off: %s", fault)
+    finally:
+        if isinstance(answer, AsyncGenerator):
+            await answer.aclose()
+    connection.end_body()
+
+
+async def _send_piece(connection: ServerConnection, frames: Frames, piece: bytes) -> None:
+    """Waits if the other node is slower. Raises Unavailable if it has closed the connection."""
+    for head, data in frames.seal(piece):
+        connection.send_chunk(head, data)
+        while connection.is_congested and connection.is_open:
+            await connection.wait()
+        if not connection.is_open:
+            raise Unavailable(CLOSED)

@@ -4,8 +4,12 @@ The key of a request is an HMAC over its method, path, time, a nonce and the ids
 head, and each frame of the bodies of request and reply. So data is verified before it is stored or returned::
 
     +----------------+--------------------------------------+-------------+
-    | length (u32)   | HMAC of number, length and bytes     | the bytes   |   an empty frame ends the body
+    | length (u32)   | MAC of number, length and bytes      | the bytes   |   an empty frame ends the body
     +----------------+--------------------------------------+-------------+
+
+The MAC of frames is HMAC-SHA256, or the much faster keyed BLAKE3 if the query of the request names it.
+Release 0.6 knows only HMAC, so a node offers BLAKE3 in a signed header of each reply. Heads always use HMAC:
+0.6 would take a different signature for a wrong secret.
 
 Replay attacks: a repeated request is refused, because its nonce is remembered for as long as its time is
 valid. After a restart the nonces are lost, and a repeated request is accepted once more. This does not change
@@ -18,15 +22,28 @@ import hmac
 import secrets
 import struct
 from collections.abc import Callable, Iterator
+from enum import StrEnum
 
+from blake3 import blake3
 from bleepstore.storage import Buffer
 
 WINDOW = 15.0
 """Maximum difference in seconds between the time of a request and the clock of the receiver."""
 FRAME = 256 * 1024
 """Maximum size of a frame in bytes."""
+OFFER = "x-bleepstore-blake3"
+"""The header with which a reply offers BLAKE3."""
+ALGORITHM = "frames"
+"""The query parameter that names the algorithm of the frames."""
 _HEAD = struct.Struct(">I32s")
 _NUMBERED = struct.Struct(">QI")
+
+
+class Algorithm(StrEnum):
+    """The MAC of frames."""
+
+    HMAC = "hmac"
+    BLAKE3 = "blake3"
 
 
 class Forged(Exception):
@@ -52,13 +69,27 @@ class Signature:
         """The signature for the head of the reply."""
         return _mac(self._key, b"reply %d" % status).hex()
 
-    def request_body(self) -> Frames:
-        """Frames for writing or reading the body of the request."""
-        return Frames(_mac(self._key, b"request body"))
+    def of_offer(self) -> str:
+        """The value of the header :data:`OFFER` in the reply."""
+        return _mac(self._key, b"offer blake3").hex()
 
-    def reply_body(self) -> Frames:
+    def request_body(self, algorithm: Algorithm) -> Frames:
+        """Frames for writing or reading the body of the request."""
+        return self._frames(b"request body", algorithm)
+
+    def reply_body(self, algorithm: Algorithm) -> Frames:
         """Frames for writing or reading the body of the reply."""
-        return Frames(_mac(self._key, b"reply body"))
+        return self._frames(b"reply body", algorithm)
+
+    def _frames(self, purpose: bytes, algorithm: Algorithm) -> Frames:
+        if algorithm is Algorithm.BLAKE3:
+            purpose += b" blake3"  # no key is used with two algorithms
+        return Frames(_mac(self._key, purpose), algorithm)
+
+
+def matches(received: bytes, signature: str) -> bool:
+    """Compare the value of a header with a signature in constant time."""
+    return hmac.compare_digest(received, signature.encode())
 
 
 def new_stamp(now: float) -> str:
@@ -94,46 +125,72 @@ class Stamps:
 class Frames:
     """A body as signed frames. The sender uses :meth:`seal`, the receiver :meth:`open`."""
 
-    def __init__(self, key: bytes) -> None:
+    def __init__(self, key: bytes, algorithm: Algorithm) -> None:
+        """``key``: 32 bytes."""
         self._key = key
+        self._algorithm = algorithm
         self._number = 0
-        self._received = bytearray()
+        self._signature: bytes | None = None
+        """The signature of the frame whose data is arriving. ``None`` while a head is arriving."""
+        self._parts: list[memoryview] = []
+        """The received parts of that head or data. They are copied only once, when none is missing."""
+        self._missing = _HEAD.size
         self.ended = False
         """Whether the last frame was received."""
 
     def _sign(self, data: Buffer) -> bytes:
-        mac = hmac.new(self._key, _NUMBERED.pack(self._number, len(data)), "sha256")
-        mac.update(data)
+        position = _NUMBERED.pack(self._number, len(data))
         self._number += 1
+        if self._algorithm is Algorithm.BLAKE3:
+            # The data comes first, because the vector code of BLAKE3 is fastest with aligned input.
+            return blake3(data, key=self._key).update(position).digest()
+        mac = hmac.new(self._key, position, "sha256")
+        mac.update(data)
         return mac.digest()
 
-    def seal(self, data: Buffer) -> Iterator[bytes]:
-        """The frames for some data."""
+    def seal(self, data: bytes) -> Iterator[tuple[bytes, memoryview]]:
+        """The frames for some data, each as its head and its part of the data."""
         view = memoryview(data)
         for at in range(0, len(view), FRAME):
             piece = view[at : at + FRAME]
-            yield _HEAD.pack(len(piece), self._sign(piece)) + piece
+            yield _HEAD.pack(len(piece), self._sign(piece)), piece
 
     def end(self) -> bytes:
         """The last frame of the body."""
         return _HEAD.pack(0, self._sign(b""))
 
-    def open(self, data: Buffer) -> Iterator[bytes]:
+    def open(self, data: bytes) -> Iterator[bytes]:
         """The data of all frames that are complete so far. Raises Forged."""
-        received = self._received
-        received += data
-        while len(received) >= _HEAD.size:
-            length, signature = _HEAD.unpack_from(received)
-            if length > FRAME or self.ended:
-                raise Forged("a body has another format")
-            end = _HEAD.size + length
-            if len(received) < end:
+        rest = memoryview(data)
+        while rest:
+            if self.ended:
+                raise Forged("a body continues after its last frame")
+            part = rest[: self._missing]
+            rest = rest[self._missing :]
+            self._parts.append(part)
+            self._missing -= len(part)
+            if self._missing:
                 return
-            piece = bytes(received[_HEAD.size : end])
-            del received[:end]
-            if not hmac.compare_digest(signature, self._sign(piece)):
-                raise Forged("a body was changed in transit")
-            if not piece:
-                self.ended = True
+            received = b"".join(self._parts)
+            self._parts.clear()
+            if self._signature is None:
+                self._begin_frame(received)
             else:
-                yield piece
+                self._verify(received, self._signature)
+                self._signature = None
+                self._missing = _HEAD.size
+                yield received
+
+    def _begin_frame(self, head: bytes) -> None:
+        length, signature = _HEAD.unpack(head)
+        if length > FRAME:
+            raise Forged("a body has another format")
+        if length == 0:
+            self._verify(b"", signature)
+            self.ended = True
+        self._signature = signature
+        self._missing = length
+
+    def _verify(self, data: bytes, signature: bytes) -> None:
+        if not hmac.compare_digest(signature, self._sign(data)):
+            raise Forged("a body was changed in transit")
