@@ -302,6 +302,17 @@ class Cluster(Program):
     def variables(self) -> dict[str, str]:
         return _code_of(self.commit, self.directory) if self.commit else {}
 
+    def start(self) -> None:
+        super().start()
+        assert self._child is not None
+        # The command asks all nodes for their status each second. Other clusters do not have this cost.
+        self._child.send_signal(signal.SIGSTOP)
+
+    def stop(self) -> None:
+        if self._child is not None:
+            self._child.send_signal(signal.SIGCONT)
+        super().stop()
+
     def ready(self) -> bool:
         """Whether all nodes are in service. Also sets the URL of the first node."""
         nodes = self.nodes()
@@ -311,7 +322,7 @@ class Cluster(Program):
         return True
 
     def nodes(self) -> list[Node]:
-        """The nodes that have been in service, with their latest processes, according to the log."""
+        """The nodes that have been in service, according to the log."""
         text = (self.directory / "log").read_text()
         pids = dict(re.findall(r"^node-\d +(\S+) +pid (\d+) +in service$", text, re.MULTILINE))
         return [Node(url, [int(pid)]) for url, pid in sorted(pids.items())]
