@@ -37,6 +37,8 @@ from bleepstore_metadata_raft.key_requests import ask_to_unwrap
 from bleepstore_metadata_raft.last_contact import Contact, is_recent
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.log_entry import store_task_command
+from bleepstore_metadata_raft.log_hold_limit import HoldLimit
+from bleepstore_metadata_raft.log_holds import CopyProgress
 from bleepstore_metadata_raft.log_kinds import refuses
 from bleepstore_metadata_raft.log_recovery import LogRecovery
 from bleepstore_metadata_raft.log_retention import Retention
@@ -109,6 +111,7 @@ class RaftEngine(SqliteEngine):
         self._last_membership: tuple[object, ...] | None = None
         self._garbage: GarbageProgress | None = None
         self._retention: Retention | None = None
+        self._copy_progress: CopyProgress | None = None
         self._reserve: DiskReserve | None = None
         self._next_sync, self._log_zones = 0.0, LogZones()
         self._polling: asyncio.Task[None] | None = None
@@ -118,6 +121,8 @@ class RaftEngine(SqliteEngine):
         self._contact = Contact(self.client)
         self._start_check: StartCheck | None = None
         self.recovery: LogRecovery
+        """Only the process with the writer role has this attribute."""
+        self.hold_limit: HoldLimit
         """Only the process with the writer role has this attribute."""
         self._refusal = ""
         """The reason why the other nodes refuse this one, if it has no contact with them."""
@@ -344,7 +349,7 @@ class RaftEngine(SqliteEngine):
         try:
             self.recovery = LogRecovery(writer, self._log, self.client, self._path, others, self._report_halt)
             repair = DatabaseRepair(writer, self._path, self._fetch)
-            writer.run_until_stop(self.recovery.run(), repair.run())
+            writer.run_until_stop(self.recovery.run(), repair.run(), self.hold_limit.run())
             await self._join(writer, self._start_check)
             await repair.before_start()
         except BaseException:
@@ -431,13 +436,16 @@ class RaftEngine(SqliteEngine):
             failed=failed,
             may_found=self._may_found,
         )
+        self._copy_progress = writer.holds.own_copy
+        self.hold_limit = HoldLimit(writer.holds, self._log, self.client, self._path, self._cluster.log_bytes)
         writer.service.earlier_runs.update(
             name for (name,) in connection.execute("SELECT name FROM log_writers")
         )
         return writer
 
     async def _fetch(self, *, wait: bool) -> Path:
-        return await fetch_copy(self.client, await self.other_addresses(), self._path, wait=wait)
+        addresses = await self.other_addresses()
+        return await fetch_copy(self.client, addresses, self._path, wait=wait, progress=self._copy_progress)
 
     def copy(self, *, of_new_log: bool = False) -> AsyncIterator[bytes]:
         """A copy of this node's database for another node. Raises Unavailable if it may be old.
@@ -453,7 +461,7 @@ class RaftEngine(SqliteEngine):
         draining = {"draining": 1} if drain_path(self._path).exists() else {}
         if self._garbage is None:
             return draining
-        durable = 0 if self._retention is None else self._retention.durable
+        durable = 0 if self._retention is None else self.hold_limit.limit(self._retention.durable)
         return {
             "reading": self._horizon.oldest(),
             "removed": self._garbage.seq,

@@ -63,6 +63,9 @@ class Listener(Protocol):
     def database_replaced(self) -> None:
         """The database has changed without entries."""
 
+    def copy_ended(self) -> None:
+        """A copy that was fetched is in use now, or was discarded."""
+
     def fail(self, error: Exception) -> None:
         """The node cannot follow the log any more."""
 
@@ -197,7 +200,10 @@ class Follower:
         except CopyTooOld as error:
             raise Unavailable(str(error)) from error
         finally:
+            self._listener.copy_ended()
             await asyncio.to_thread(copy.unlink, missing_ok=True)
+        # Under load the node lacks many entries now, but it would lack as many after another copy.
+        self._copy_check_at = math.inf
 
     async def change(self, function: Callable[..., None], *arguments: Any) -> None:
         """Call a method of the replica that changes it without an entry."""

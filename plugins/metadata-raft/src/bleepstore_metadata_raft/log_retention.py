@@ -1,5 +1,5 @@
 """Deletes old entries of the log. Entries that a node in service may still need are kept, and up to
-``cluster.log_bytes`` more for nodes that are down."""
+``cluster.log_bytes`` more for nodes that are down. For nodes that are joining, see ``log_holds``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from bleepstore.storage.disk_files import sync_file
 
-from bleepstore_metadata_raft.log import Log
+from bleepstore_metadata_raft.log import Log, LogStatus
 from bleepstore_metadata_raft.replica import Replica
 
 
@@ -34,13 +34,17 @@ class Retention:
     async def cut(self) -> None:
         """Delete the oldest entries if the log is too long. Raises LogUnavailable."""
         status = await self._log.status()
-        if status.size <= self._size:
-            return
-        entries = status.last - status.first + 1
-        surplus = status.first + entries * (status.size - self._size) // status.size
-        below = min(surplus, self._replica.roster.durable + 1)
+        below = min(first_within(status, self._size), self._replica.roster.durable + 1)
         if below > status.first:
             await self._log.truncate(below)
+
+
+def first_within(status: LogStatus, size: int) -> int:
+    """The estimated index of the oldest entry in the last ``size`` bytes of the log."""
+    if status.size <= size:
+        return status.first
+    entries = status.last - status.first + 1
+    return status.first + entries * (status.size - size) // status.size
 
 
 def _sync(path: Path) -> None:

@@ -11,7 +11,7 @@ import contextlib
 import logging
 import secrets
 import sqlite3
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from pathlib import Path
 from typing import IO
 
@@ -26,11 +26,13 @@ from bleepstore.storage.disk_files import sync_folder
 from bleepstore_metadata_raft.cluster_status import ask_status
 from bleepstore_metadata_raft.database_check import DamageFound, check_database, is_damaged
 from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.log_holds import STALL, CopyProgress
 from bleepstore_metadata_raft.membership import Member
 
 PIECE = 1024 * 1024
 COPY_TIMEOUT = 1800.0
-"""Seconds in which a node must have created the copy, which is slow for a large database."""
+"""Seconds in which a node must have created the copy, which is slow for a large database. The log is also
+kept this long while the receiver checks the copy, and again while it replaces its database."""
 RETRY_DELAY = 1.0
 """Seconds before all nodes are asked again."""
 
@@ -101,31 +103,42 @@ async def read_copy(database: Path) -> AsyncIterator[bytes]:
 
 
 async def fetch_copy(
-    client: Client, addresses: Iterable[str], database: Path, *, wait: bool = True, of_new_log: bool = False
+    client: Client,
+    addresses: Iterable[str],
+    database: Path,
+    *,
+    wait: bool = True,
+    of_new_log: bool = False,
+    progress: CopyProgress | None = None,
 ) -> Path:
     """Get a copy from the first node that provides one without damage, and store it next to ``database``.
 
     ``wait``: repeat this until a node provides one. Otherwise raises Unavailable. ``of_new_log``: these nodes
-    have a later generation of the log, and need not be in service.
+    have a later generation of the log, and need not be in service. ``progress``: makes the other nodes keep
+    the entries that follow the copy. The caller ends it after it has used the copy.
     """
     members, target = [Member("", address) for address in addresses], _new_path(database)
+    path = "/copy/new-log" if of_new_log else "/copy"
+    progress = progress or CopyProgress()
     try:
-        await _fetch_any(client, members, "/copy/new-log" if of_new_log else "/copy", target, wait=wait)
+        await _fetch_any(client, members, path, target, progress, wait=wait)
     except BaseException:
+        progress.end()
         target.unlink(missing_ok=True)
         raise
     return target
 
 
 async def _fetch_any(
-    client: Client, members: Sequence[Member], path: str, target: Path, *, wait: bool
+    client: Client, members: Sequence[Member], path: str, target: Path, progress: CopyProgress, *, wait: bool
 ) -> None:
     logged = False
     while True:
         for member in members:
             try:
-                await _fetch(client, member, path, target)
+                await _fetch(client, member, path, target, progress)
             except StorageFault as fault:
+                progress.end()
                 if not logged:
                     log.info("the metadata cannot be copied from another node yet, trying again: %s", fault)
             else:
@@ -137,16 +150,53 @@ async def _fetch_any(
         await asyncio.sleep(RETRY_DELAY)
 
 
-async def _fetch(client: Client, member: Member, path: str, target: Path) -> None:
-    await ask_status(client, member)  # a node that hangs would hold this one up for COPY_TIMEOUT
+async def _fetch(client: Client, member: Member, path: str, target: Path, progress: CopyProgress) -> None:
+    status = await ask_status(client, member)  # this passes over a hanging node quickly
+    index = status["applied"]
+    progress.begin_step(index, COPY_TIMEOUT)
+    async with _while_answering(client, member):
+        await _download(client, member, path, target, lambda: progress.begin_step(index, STALL))
+    progress.begin_step(index, COPY_TIMEOUT)
+    if await is_damaged(target):  # earlier releases do not check all of their copy
+        raise Unavailable(f"{member}: its metadata is damaged")
+    progress.begin_step(index, COPY_TIMEOUT)
+
+
+async def _download(
+    client: Client, member: Member, path: str, target: Path, received: Callable[[], None]
+) -> None:
     with contextlib.closing(await client.call(member, "GET", path)) as call:
         call.timeout = COPY_TIMEOUT
         await call.answer()
         with _new_file(target) as file:
             async for piece in call:
+                # The copy exists now, so a long pause means that one of the two nodes hangs.
+                call.timeout = STALL
+                received()
                 await asyncio.to_thread(file.write, piece)
-    if await is_damaged(target):  # earlier releases do not check all of their copy
-        raise Unavailable(f"{member}: its metadata is damaged")
+
+
+@contextlib.asynccontextmanager
+async def _while_answering(client: Client, member: Member) -> AsyncIterator[None]:
+    """End the block with Unavailable if a node hangs. It sends no data while it creates a copy."""
+    timeout = asyncio.timeout(STALL)
+
+    async def watch() -> None:
+        while True:
+            await asyncio.sleep(STALL / 10)
+            with contextlib.suppress(StorageFault):
+                await client.ask(member, "GET", "/status")
+                if not timeout.expired():
+                    timeout.reschedule(asyncio.get_running_loop().time() + STALL)
+
+    watching = asyncio.create_task(watch(), name="sender of the copy")
+    try:
+        async with timeout:
+            yield
+    except TimeoutError:
+        raise Unavailable(f"{member} has stopped answering") from None
+    finally:
+        watching.cancel()
 
 
 def _new_file(path: Path) -> IO[bytes]:

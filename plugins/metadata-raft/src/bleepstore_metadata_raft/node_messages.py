@@ -15,6 +15,7 @@ from bleepstore_metadata_raft.clock_check import ClockCheck, clock, wall_clock
 from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.log import FULL, Log
 from bleepstore_metadata_raft.log_check import LogCheck
+from bleepstore_metadata_raft.log_holds import Holds, NodeReport
 
 INTERVAL = 0.5
 """Seconds after which a node sends a message even if nothing has changed."""
@@ -34,6 +35,7 @@ class NodeMessages:
         self._clocks = clocks
         self._check = check
         self._received = received
+        self.holds = Holds()
         self._faults: dict[str, str] = {}
         """The reasons why nodes cannot write the log, by id."""
         self.news = asyncio.Event()
@@ -61,13 +63,25 @@ class NodeMessages:
             self.news.clear()
             serving = service.is_serving(clock())
             message = service.me, service.disk, service.applied, serving, wall_clock(), self._log.fault
-            await self._log.send(encode((*message, self._check.has_passed and self._check.is_witness)))
+            has_passed = self._check.has_passed and self._check.is_witness
+            for_holds = self.holds.own_copy.index, self.holds.is_nearly_full
+            await self._log.send(encode((*message, has_passed, *for_holds)))
             await is_set_within(self.news, INTERVAL)
 
     def _receive(self, message: bytes) -> None:
         node, disk, applied, serving, time_there, *more = decode(message)
         fault = more[0] if more else ""  # older releases send no fault, and do not check the log
         has_passed = more[1] if len(more) > 1 else True
+        copy_index, is_nearly_full = more[2:4] or (None, None)  # release 0.6 neither sends nor reads them
+        report = NodeReport(
+            applied=applied,
+            serving=serving,
+            copy_index=copy_index,
+            is_nearly_full=is_nearly_full,
+            is_log_full=fault in FULL,
+        )
+        # A new disk that replaces a member needs its hold before the roster knows this disk.
+        self.holds.process_message(node, report)
         service, now = self._service, clock()
         member = service.roster.members.get(node)
         if node == service.me:

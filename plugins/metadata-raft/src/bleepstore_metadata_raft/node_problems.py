@@ -45,7 +45,7 @@ async def service_problems(services: Services) -> Iterable[Problem]:
             "load, disk and network."
         )
         problems.append(Problem(kind="node-out-of-service", severity="warning", text=text, remedy=remedy))
-    return [*problems, *_single_copy(engine)]
+    return [*problems, *_single_copy(engine), *engine.hold_limit.problems()]
 
 
 def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:

@@ -27,7 +27,7 @@ class MemberState:
     removed: int = 0
     """It has deleted all copies that became garbage up to this state."""
     durable: int = 0
-    """It does not need the log up to this index again."""
+    """It does not need the log up to this index again, nor does a node with a hold: see ``log_holds``."""
     level: int = 0
     """Feature level that it agrees to. 0: it has not sent a heartbeat yet. See ``level_agreement``."""
 
@@ -128,7 +128,7 @@ class Roster:
 
     @property
     def durable(self) -> int:
-        """No node in service needs the log up to this index again."""
+        """No node in service or with a hold needs the log up to this index again."""
         return min((self.members[name].durable for name in self.serving), default=0)
 
     @property

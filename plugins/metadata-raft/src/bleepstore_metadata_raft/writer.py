@@ -142,6 +142,7 @@ class LogWriter(CommandQueue):
         self.clocks = ClockCheck()
         self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.news.set())
         self._messages = NodeMessages(replicated, self.service, self.clocks, self.check, self._answer_applied)
+        self.holds = self._messages.holds
 
         async def make_room() -> None:
             reserve.give()
@@ -354,6 +355,9 @@ class LogWriter(CommandQueue):
         # A copy may contain commands of this node, but it does not contain their results.
         self.give_up(time.monotonic())
         self.service.database_replaced(self.replica.index, clock())
+
+    def copy_ended(self) -> None:
+        self.holds.own_copy.end()
 
     def fail(self, error: Exception) -> None:
         """Stop this node, because it cannot follow the log."""
