@@ -71,11 +71,11 @@ def test_zone_with_half_of_the_nodes_causes_a_warning(zones, large):
     assert [warning.split()[1] for warning in large_zone_warnings(sites, sites)] == list(large)
 
 
-def with_silent(silent, replicas=2, sites=None, draining=()):
+def with_silent(silent, replicas=2, sites=None, draining=(), healed=None):
     """The problems of five nodes a to e, with the nodes that report them."""
     members = [Member(id, f"{id}:9100") for id in "abcde"]
     nodes = [NodeStatus(node=id, answers=id not in silent) for id in "edcba"]
-    checked = NodeShares(members, sites or {}, draining, replicas).with_problems(nodes)
+    checked = NodeShares(members, sites or {}, draining, replicas, healed or {}).with_problems(nodes)
     return [(node.node, problem) for node in checked for problem in node.problems]
 
 
@@ -107,3 +107,17 @@ def test_unreachable_files_name_only_their_holders():
 )
 def test_silent_nodes_are_not_critical_if_each_file_has_another_holder(arguments):
     assert with_silent(**arguments) == []
+
+
+@pytest.mark.parametrize(
+    ("silent", "healed", "is_critical"),
+    [
+        ("ab", {"b": "a"}, False),
+        ("ab", {"c": "ab", "d": "ab", "e": "ab"}, True),
+        ("abc", {"b": "a", "c": "a"}, True),
+        ("abc", {"b": "a", "c": "ab"}, False),
+    ],
+    ids=["one after the other", "together", "one, then two", "three in turn"],
+)
+def test_files_are_reachable_if_a_holder_has_healed_them_before_it_failed(silent, healed, is_critical):
+    assert bool(with_silent(silent, healed=healed)) == is_critical

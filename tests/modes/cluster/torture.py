@@ -51,6 +51,8 @@ CALM = 3.0
 """Seconds between two faults, by default."""
 QUIET = 300.0
 """Seconds in which nodes have to agree, and to tidy up, when nobody asks them any more: a few are usual."""
+HEAL_AFTER = "2s"
+"""``cluster.heal_after``. It is so short that healing begins and is interrupted during the faults."""
 SHOWN = 5
 """Violations that are printed with all that happened to their key."""
 
@@ -76,7 +78,7 @@ def torture(
     """
     report = Report()
     if postgres is not None:
-        store["cluster"] = {"log": "postgres", "dsn": postgres.dsn}
+        store["cluster"] = {**store.get("cluster", {}), "log": "postgres", "dsn": postgres.dsn}
     if cloud is not None:
         store |= cloud.store
     with running(folder, network, upkeep={"interval": 1}, **store) as nodes:
@@ -255,6 +257,7 @@ def main() -> int:
             asks_status=True,
             own_disks=not no_disk,
             planted=options.planted,
+            cluster={"heal_after": HEAL_AFTER},
         )
     print(f"\n`{_make_command(options)}` at commit `{commit}`:\n\n{report}")
     for violation in report.violations[:SHOWN]:

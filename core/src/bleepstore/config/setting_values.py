@@ -226,15 +226,16 @@ def _either(value: Any, kinds: Sequence[Any], place: Place) -> Any:
     """Convert a value with several possible types: one of the literal words, or else the first type."""
     first, *others = kinds
     words = [word for other in others for word in typing.get_args(other)]
-    if value in words:
-        return value
+    if value in words or (value is False and "off" in words):
+        return _choice(value, words, place)
     try:
         return convert(value, first, place)
     except ConfigError:
         if not words:
             raise
         names = " or ".join(json.dumps(word) for word in words)
-        raise place.wrong(f"a whole number or {names}", value) from None
+        expected = "a time with its unit, such as 5m," if first is Duration else "a whole number"
+        raise place.wrong(f"{expected} or {names}", value) from None
 
 
 def _path(value: Any, place: Place) -> Path:

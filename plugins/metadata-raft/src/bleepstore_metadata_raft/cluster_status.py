@@ -42,6 +42,7 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
         "refusal": writer.refusal or writer.clocks.fault,
         # Not in ``members``: older releases fail on an unknown value there.
         "draining": sorted(membership.draining),
+        "healed": membership.healed,
         "sites": dump_sites(membership.sites),
         "log": replicated,
     }
@@ -73,6 +74,8 @@ class NodeStatus:
     """The reason why it refuses writes."""
     draining: bool = False
     """It moves or has moved its files to the other nodes."""
+    healed: Sequence[str] = ()
+    """The dead members whose copies it has replaced."""
     weight: int = 1
     zone: str = ""
     share: float | None = None
@@ -182,11 +185,13 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     own = ("id", "address", "in_service", "version", "applied", "refusal")
     current = [answer for answer in answers.values() if answer["in_service"]] or answers.values()
     draining = {id for answer in current for id in answer.get("draining", ())}
-    sites = load_sites(max(current, key=lambda answer: answer["applied"]).get("sites", {}))
+    newest = max(current, key=lambda answer: answer["applied"])
+    sites = load_sites(newest.get("sites", {}))
     nodes = [
         NodeStatus(
             **{name: answers[id][name] for name in own} if id in answers else members[id],
             draining=id in draining,
+            healed=tuple(newest.get("healed", {}).get(id, ())),
             **asdict(sites.get(id, DEFAULT_SITE)),
         )
         for id in sorted(answers.keys() | members.keys())

@@ -265,6 +265,7 @@ class RaftEngine(SqliteEngine):
         self._update_membership(self._roster)
 
     def _update_membership(self, roster: Roster) -> None:
+        self.membership.healed = roster.healed
         # If a node returns before it was taken out of service, maybe only its address has changed.
         addresses = [member.address for member in roster.members.values()]
         news = roster.number, roster.serving, roster.draining, addresses
@@ -457,7 +458,7 @@ class RaftEngine(SqliteEngine):
             raise Unavailable("this node is not in service")
         return read_copy(self._path)
 
-    def _report(self) -> Mapping[str, int]:
+    def _report(self) -> Mapping[str, Any]:
         draining = {"draining": 1} if drain_path(self._path).exists() else {}
         if self._garbage is None:
             return draining
@@ -466,6 +467,7 @@ class RaftEngine(SqliteEngine):
             "reading": self._horizon.oldest(),
             "removed": self._garbage.seq,
             "durable": durable,
+            "healed": sorted(self.membership.healed_here),
             **draining,
         }
 

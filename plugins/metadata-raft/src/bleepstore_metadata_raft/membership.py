@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
+from time import monotonic
 
 from bleepstore_metadata_raft.node_site import Sites
 
@@ -35,7 +36,12 @@ class Membership:
         """The weights and zones."""
         self.draining: frozenset[str] = frozenset()
         """The members that move their files to the others."""
+        self.healed: Mapping[str, Collection[str]] = {}
+        """See :attr:`Roster.healed`."""
+        self.healed_here: frozenset[str] = frozenset()
+        """The dead members whose copies this node has replaced. Its heartbeats announce them."""
         self._out: frozenset[str] = frozenset()
+        self._out_since: dict[str, float] = {}
         self._news = asyncio.Event()
 
     @classmethod
@@ -60,6 +66,10 @@ class Membership:
     def has_left(self, member: str) -> bool:
         return member in self._out
 
+    def seconds_away(self, member: str) -> float:
+        """The time since this process has learned that a member is out of service."""
+        return monotonic() - self._out_since[member]
+
     def introduce(self, me: Member) -> None:
         """Set the id and the address that other nodes use for this one."""
         self.members = tuple(sorted({me, *(known for known in self.members if known.id != self.me.id)}))
@@ -78,6 +88,8 @@ class Membership:
         if after != (self.members, self.number, self._out, self.draining):
             self.members, self.number, self._out, self.draining = after
             self.sites = sites or {}
+            self._out_since = {id: self._out_since.get(id, monotonic()) for id in out}
+            self.healed_here &= self._out
             self._news.set()
             self._news = asyncio.Event()
 

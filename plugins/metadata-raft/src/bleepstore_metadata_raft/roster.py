@@ -45,6 +45,11 @@ class Roster:
         """The nodes in service."""
         self.draining: frozenset[str] = frozenset()
         """The members whose last heartbeat says that they are drained. Older releases ignore it."""
+        self.healed: dict[str, list[str]] = {}
+        """For each member, the dead members whose copies it has replaced, from its last heartbeat.
+
+        Members with a release that cannot heal are missing. Such a release also ignores the value.
+        """
         self.chosen = ""
         """The node that runs the tasks for the whole store: the first one in service by name."""
         self.choice = 0
@@ -55,6 +60,7 @@ class Roster:
         self.members = {name: MemberState(**member) for name, member in dumped["members"].items()}
         self.number = dumped["number"]
         self.draining = frozenset(dumped.get("draining", ()))
+        self.healed = dict(dumped.get("healed", {}))
         self.sites = load_sites(dumped.get("sites", {}))
         self.chosen, self.choice = dumped.get("choice", ("", 0))
         self._count()
@@ -69,6 +75,7 @@ class Roster:
             "number": self.number,
             "choice": (self.chosen, self.choice),
             "draining": sorted(self.draining),
+            "healed": dict(sorted(self.healed.items())),
             "sites": dump_sites(self.sites),
         }
 
@@ -80,6 +87,8 @@ class Roster:
         done = self._apply(index, note)
         if done and has_sites and note["kind"] in ("in", "beat"):
             self._set_site(index, note["node"], Site.from_note(note))
+        if done and note["kind"] in ("in", "beat"):
+            self._set_healed(note)
         if (first := min(self.serving, default="")) != self.chosen:
             self.chosen, self.choice = first, index
         return done
@@ -101,6 +110,12 @@ class Roster:
         member.durable, member.level = note.get("durable", 0), note.get("level", 1)
         self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
+
+    def _set_healed(self, note: Mapping[str, Any]) -> None:
+        if "healed" in note:
+            self.healed[note["node"]] = list(note["healed"])
+        else:
+            self.healed.pop(note["node"], None)
 
     def _set_site(self, index: int, node: str, site: Site) -> None:
         if site != self.sites.get(node, DEFAULT_SITE):
@@ -161,6 +176,7 @@ class Roster:
             return False
         self.number = index
         self.draining -= {node}
+        self.healed.pop(node, None)
         self._set_site(index, node, DEFAULT_SITE)
         self._count()
         return True

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Literal
 
 from bleepstore.secret import Secret
-from bleepstore.settings import setting
+from bleepstore.settings import Duration, setting
 
 MAX_WEIGHT = 1_000_000
 ZONE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
@@ -94,6 +94,11 @@ class ClusterSettings:
         "Bytes of the log that are kept for nodes that are down. A node that needs older entries copies the "
         "metadata of another node.",
     )
+    heal_after: Duration | Literal["off"] = setting(
+        Duration(30 * Duration.UNITS["m"]),
+        "Time for which a node may be out of service before the other nodes replace its copies of files. "
+        "'off': they do this only after the node was removed.",
+    )
     inline_limit: int = setting(
         16 * 1024, "Objects up to this size in bytes are stored in the log with their metadata. 0: none."
     )
@@ -103,6 +108,9 @@ class ClusterSettings:
         if not 1 <= self.weight <= MAX_WEIGHT:
             hint = "; to empty a node, run `bleepstore cluster drain`" if self.weight == 0 else ""
             raise ValueError(f"weight: expected 1 to {MAX_WEIGHT}, found {self.weight}{hint}")
+        if self.heal_after == 0:
+            # It could mean "never" as well as "at once".
+            raise ValueError('heal_after: expected a time above 0 or "off", found 0')
         if self.zone and ZONE.fullmatch(self.zone) is None:
             raise ValueError(
                 "zone: expected at most 63 letters, digits and ._- that begin with a letter or digit, such "

@@ -101,7 +101,7 @@ class LogWriter(CommandQueue):
         address: str,
         disk: str,
         site: Site,
-        report: Callable[[], Mapping[str, int]],
+        report: Callable[[], Mapping[str, Any]],
         fetch: FetchCopy,
         changed: Callable[[], None],
         empty_log: Callable[[], None],
@@ -437,6 +437,8 @@ class LogWriter(CommandQueue):
         if self.replica.joined and (note := service.next_note(now)) is not None:
             if note["kind"] in ("beat", "in"):
                 note |= self.announcement.heartbeat_values()
+                # Even an empty list tells the others that this release can heal.
+                note["healed"] = []
             if note["kind"] == "beat":
                 applied = self.replica.hash(note["applied"])
                 note |= {"hash": applied, **self._levels.heartbeat_values(), **self._report()}

@@ -207,10 +207,10 @@ class Rounds:
         self.schedules: dict[str, RepairSchedule] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
 
-    def start(self, ids: str) -> None:
+    def start(self, ids: str, **options: Any) -> None:
         for id in ids:
             node = self._cluster[id]
-            schedule = self.schedules[id] = RepairSchedule(node.files, self._store.engine)
+            schedule = self.schedules[id] = RepairSchedule(node.files, self._store.engine, **options)
             node.routes |= MemberRequests(schedule, self._store.engine, node.root / "draining").routes
             self.tasks[id] = asyncio.create_task(schedule.run())
 

@@ -64,6 +64,7 @@ def _shares(status: ClusterStatus, settings: Settings) -> NodeShares:
         sites={node.id: Site(node.weight, node.zone) for node in status.nodes},
         draining=[node.id for node in status.nodes if node.draining],
         replicas=settings.storage.replicas if settings.storage.backend == "local" else 0,
+        healed={node.id: node.healed for node in status.nodes},
     )
 
 

@@ -3,7 +3,8 @@
 | request | effect |
 |---|---|
 | `PUT /blobs/NAME?size=&label=&last=` | store a copy durably. With `last` it may use the last room |
-| `GET /room` | return the bytes that further files may take, without and with the last room |
+| `PUT /blobs/NAME?size=&label=&healing=` | the same, unless a disk would become nearly full |
+| `GET /room` | return the bytes that further files may take: usually, with the last room, and for healing |
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
@@ -44,12 +45,21 @@ class BlobRequests:
         label = bytes.fromhex(incoming.query.get("label", ""))
         size = max(int(incoming.query["size"]), 0) if "size" in incoming.query else None
         is_last = "last" in incoming.query
-        await self._backend.store_copy(_name(incoming.name), incoming.body, label, size, is_last=is_last)
+        is_healing = "healing" in incoming.query
+        await self._backend.store_copy(
+            _name(incoming.name), incoming.body, label, size, is_last=is_last, is_healing=is_healing
+        )
         return b""
 
     async def _room(self, incoming: Incoming) -> Answer:
         room = self._backend.copies.room
-        return as_json({"bytes": await room.spare(), "last": await room.spare(is_last=True)})
+        return as_json(
+            {
+                "bytes": await room.spare(),
+                "last": await room.spare(is_last=True),
+                "healing": await room.spare_for_healing(),
+            }
+        )
 
     async def _label(self, incoming: Incoming) -> Answer:
         return as_json((await self._disk.read_label(_name(incoming.name)) or b"").hex())

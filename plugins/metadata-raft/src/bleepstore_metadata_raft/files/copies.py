@@ -191,10 +191,22 @@ class Copies:
         return OutOfSpace(f"node {self.membership.me.id} has no room for the file")
 
     def new(
-        self, member: Member, name: str, size: int | None, label: bytes | None, *, is_last: bool = False
+        self,
+        member: Member,
+        name: str,
+        size: int | None,
+        label: bytes | None,
+        *,
+        is_last: bool = False,
+        is_healing: bool = False,
     ) -> Copy:
         """A copy for another node. Its transfer begins with the first piece."""
-        facts = {"size": size, "label": label and label.hex(), "last": int(is_last)}
+        facts = {
+            "size": size,
+            "label": label and label.hex(),
+            "last": int(is_last),
+            "healing": int(is_healing),
+        }
         query = urlencode({key: value for key, value in facts.items() if value})
         path = f"/blobs/{checked_name(name, BackendFailed)}?{query}".removesuffix("?")
         return Copy(self._client, member, path, self.other_rooms)
@@ -217,13 +229,15 @@ class Copies:
                     return bytes.fromhex(label)
         return None
 
-    async def send(self, blob: Blob, member: Member, *, source: Member | None = None) -> Copy:
+    async def send(
+        self, blob: Blob, member: Member, *, source: Member | None = None, is_healing: bool = False
+    ) -> Copy:
         """Send the copy of ``source``, or of this node, to another node.
 
         Raises StorageFault if that copy cannot be opened. After a later failure the result has a ``fault``.
         """
         label = await self.read_label(blob.name) if self.disk.keeps_labels else None
-        copy = self.new(member, blob.name, blob.size, label)
+        copy = self.new(member, blob.name, blob.size, label, is_healing=is_healing)
         try:
             await copy.write_from(await self.open_at(source, blob))
             await copy.finish()

@@ -24,7 +24,7 @@ class CopyCount:
     unreachable: int = 0
     """The ``missing`` files of which no node that answers has a copy."""
     surplus: int = 0
-    """This node has a copy and is not a holder. After a round, substitutes for full holders are left out."""
+    """This node has a copy and is not a holder. After a round, substitutes are left out."""
     fault: str = ""
     """The last reason why a copy that exists could not be fetched."""
 

@@ -9,6 +9,7 @@ from time import monotonic
 from bleepstore.problems import Problem
 from bleepstore.terminal import counted, format_bytes
 
+from bleepstore_metadata_raft.files.healing_problems import healing_problems
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
 ROUND_WAIT = 3.0
@@ -33,7 +34,10 @@ async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
         text = "The node counts the copies of its files after a start or a change. Some may be missing."
         remedy = "Wait before you stop a node. If this lasts, read the server log of the node."
         problems.append(Problem(kind="copies-uncounted", severity="warning", text=text, remedy=remedy))
-    return [*problems, *await _full(schedule), *_owed(owed | notes.owed())]
+    problems += healing_problems(schedule.healing, schedule.backend.membership)
+    problems += await _full(schedule)
+    problems += _owed((owed | notes.owed()) - schedule.healing.healed_writes)
+    return problems
 
 
 async def _full(schedule: RepairSchedule) -> list[Problem]:

@@ -24,9 +24,11 @@ class LettingGo:
         self._promised: dict[str, set[str]] = {blob.name: set() for blob in blobs}
         self._awaited: set[str] = set()
         """Blobs that a holder lacks although it may have room."""
+        self._for_absent: set[str] = set()
+        """Blobs with a holder that is out of service. Its return starts a round."""
         self.deleted = 0
         self.substitutes = 0
-        """The number of copies that stay in place of those of full holders."""
+        """The number of copies that stay in place of those of holders that are full or down."""
 
     async def run(self) -> None:
         """Delete the copies that are not needed. Ask holders with room to fetch those that they lack."""
@@ -35,7 +37,9 @@ class LettingGo:
         try:
             for member in backend.membership.others:
                 await self._ask_holder(member)
-            decided = [blob for blob in self._blobs if blob.name not in self._awaited]
+            self.substitutes += len(self._for_absent)
+            undecided = self._awaited | self._for_absent
+            decided = [blob for blob in self._blobs if blob.name not in undecided]
             for member in backend.membership.others:
                 await self._ask(member, [blob for blob in decided if self._may_substitute(member, blob)])
             having = await self._having([blob for blob in decided if self._is_needed(blob.name)])
@@ -56,6 +60,10 @@ class LettingGo:
 
     async def _ask_holder(self, member: Member) -> None:
         its = [blob for blob in self._blobs if member.id in self._placement.holders(blob.name)]
+        if self._backend.membership.has_left(member.id):
+            # Even if it answers, ``healing`` would send the deleted copies again.
+            self._for_absent.update(blob.name for blob in its)
+            return
         held = await self._ask(member, its)
         lacking = [blob for blob in its if blob.name not in held]
         if lacking and member.id not in self._search.silent:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
 from bleepstore.problems import NodeStatus
@@ -21,6 +21,8 @@ GAIN = 1.25
 """Weights are suggested if the disks differ by this factor, and the cluster could store as much more."""
 TOLERANCE = 0.06
 """A suggested weight may differ by this part from the exact one, so that the numbers are small."""
+HEALING_KINDS = ("files-healing", "healing-stopped", "too-few-copies", "files-without-copy")
+HEALED = "Healing is complete: the other nodes have replaced these copies."
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +34,8 @@ class NodeShares:
     draining: Collection[str]
     replicas: int
     """0 if all nodes use the same storage, and so have no shares."""
+    healed: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """See :attr:`Roster.healed`."""
 
     def add_to(self, nodes: Sequence[NodeStatus]) -> list[NodeStatus]:
         """The statuses with weight, zone, share and suggested weight."""
@@ -54,14 +58,28 @@ class NodeShares:
         silent = {node.node for node in nodes if not node.answers}
         if not self.replicas or not silent:
             return nodes
-        problem = unreachable_files(self._placement(self.sites), silent)
+        problem = unreachable_files(self._placement(self.sites), silent, self.healed)
         if problem is None:
-            return nodes
+            return self._with_healed(nodes)
         # All nodes must choose the same one. It must answer, because the alerts of a silent node never end.
         reporter = min(nodes, key=lambda node: (not node.answers, node.node))
         return [
             replace(node, problems=(*node.problems, problem)) if node is reporter else node for node in nodes
         ]
+
+    def _with_healed(self, nodes: Sequence[NodeStatus]) -> list[NodeStatus]:
+        """The statuses, in which the problem of a silent node says if its copies have been replaced."""
+        answering = [node for node in nodes if node.answers]
+        is_healing = any(problem.kind in HEALING_KINDS for node in answering for problem in node.problems)
+        statuses = []
+        for node in nodes:
+            is_healed = all(node.node in self.healed.get(healer.node, ()) for healer in answering)
+            if answering and is_healed and not is_healing and not node.answers:
+                problems = [replace(problem, text=f"{problem.text} {HEALED}") for problem in node.problems]
+                statuses.append(replace(node, problems=tuple(problems)))
+            else:
+                statuses.append(node)
+        return statuses
 
     def _site(self, member: str) -> Site:
         return self.sites.get(member, DEFAULT_SITE)
@@ -100,7 +118,7 @@ class MembersWithShares(OtherMembers):
 
     def with_shares(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
         known = self._client.membership
-        shares = NodeShares(known.members, known.sites, known.draining, self._replicas)
+        shares = NodeShares(known.members, known.sites, known.draining, self._replicas, known.healed)
         return shares.with_problems(shares.add_to(nodes))
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
@@ -49,6 +50,23 @@ class Space:
     free: int = UNLIMITED
     kept: int = 0
     least: int = 0
+    size: int = 0
+    has_metadata: bool = False
+
+
+def healing_space(spaces: Sequence[Space]) -> int:
+    """The bytes that ``healing`` may write to these disks without causing ``disk-nearly-full``."""
+
+    def limit(size: int) -> int:
+        # The margin is for the writes of other processes since the last measurement.
+        return nearly_full_below(size) * 9 // 8
+
+    # The problem is reported for all disks of the objects together, and for the disk of the metadata alone.
+    spare = sum(space.free for space in spaces) - limit(sum(space.size for space in spaces))
+    next_used = max(spaces, key=lambda space: space.free / max(space.size, 1))
+    if next_used.has_metadata:
+        return min(spare, next_used.free - limit(next_used.size))
+    return spare
 
 
 class OwnRoom:
@@ -63,6 +81,7 @@ class OwnRoom:
         """Bytes that files must leave free."""
         self._least = self._last_room = 0
         self._measured = self._written = self._claimed = 0
+        self._for_healing = 0
         self._expires = self._refuses_until = 0.0
         self._measuring: asyncio.Task[None] | None = None
 
@@ -76,6 +95,11 @@ class OwnRoom:
         await self._update(wanted)
         return max(self._left(is_last=is_last) - self._claimed, 0)
 
+    async def spare_for_healing(self) -> int:
+        """The bytes that substitutes for the copies of dead members may take."""
+        spare = await self.spare()
+        return max(min(spare, self._for_healing - self._written - self._claimed), 0)
+
     def _left(self, *, is_last: bool) -> int:
         return self._measured - self._written + (self._last_room if is_last else 0)
 
@@ -83,9 +107,13 @@ class OwnRoom:
         size = SMALL_FILE if size is None else size
         return await self.spare(size, is_last=is_last) > size
 
-    async def claim(self, size: int | None, *, is_last: bool = False) -> Claim | None:
+    async def claim(
+        self, size: int | None, *, is_last: bool = False, is_healing: bool = False
+    ) -> Claim | None:
         """Reserve room for a file. ``None``: there is too little."""
         if not await self.fits(size, is_last=is_last):
+            return None
+        if is_healing and await self.spare_for_healing() <= (size or 0):
             return None
         self._claimed += size or 0
         return Claim(self, size or 0, is_last=is_last)
@@ -130,6 +158,7 @@ class OwnRoom:
         self.kept, self._least = best.kept, last.least
         self._measured, self._written = best.free - best.kept, self._written - written
         self._last_room = last.free - last.least - self._measured
+        self._for_healing = healing_space(spaces)
         self._expires = monotonic() + MAX_AGE
 
     async def _spaces(self) -> list[Space]:
@@ -141,19 +170,21 @@ class OwnRoom:
             size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes", UNLIMITED)
             is_shared = size == shutil.disk_usage(self._metadata_folder).total  # most probably one disk
             return [self._space(size, free, has_metadata=is_shared)]
-        of_metadata, spaces = self._metadata_folder.stat().st_dev, list[Space]()
+        of_metadata = self._metadata_folder.stat().st_dev
+        spaces: dict[int, Space] = {}  # disks on one file system count once
         for disk in disks:
             if disk.state == "active" and disk.size and not disk.write_fault:
-                spaces.append(self._space(disk.size, disk.free, has_metadata=disk.file_system == of_metadata))
-                self._disk.leave_free(disk.file_system, spaces[-1].kept)
-        return spaces
+                space = self._space(disk.size, disk.free, has_metadata=disk.file_system == of_metadata)
+                spaces[disk.file_system] = space
+                self._disk.leave_free(disk.file_system, space.kept)
+        return list(spaces.values())
 
     def _space(self, size: int, free: int, *, has_metadata: bool) -> Space:
         if not has_metadata:
-            return Space(free, full_below(size), full_below(size))
-        return Space(
-            free, kept_for_metadata(size, self._log_bytes), least_for_metadata(size, self._log_bytes)
-        )
+            return Space(free, full_below(size), full_below(size), size)
+        kept = kept_for_metadata(size, self._log_bytes)
+        least = least_for_metadata(size, self._log_bytes)
+        return Space(free, kept, least, size, has_metadata=True)
 
     async def stop(self) -> None:
         if self._measuring is not None:

@@ -82,10 +82,11 @@ class Repair:
         self.fetched = self.let_go = self.failed = 0
         """Results of the last round: numbers of blobs."""
 
-    async def round(self, counted: Callable[[], None] = lambda: None) -> None:
+    async def round(self, counted: Callable[[], None] = lambda: None, *, dead: Collection[str] = ()) -> None:
         """Compare all slices. Raises the errors of the engines.
 
         ``counted`` is called when :attr:`count` is new. The round ends early if the holders change.
+        ``dead``: the members that cannot be substitutes any more. See ``healing``.
         """
         membership, failed_before = self._backend.membership, self.failed
         is_repeated, self._layout = self._layout == membership.layout, membership.layout
@@ -95,7 +96,7 @@ class Repair:
             return  # this node has not joined yet, or was removed
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
         self._search, count = CopySearch(self._backend), CopyCount()
-        self._substitutes = Substitutes(self._backend, self._search)
+        self._substitutes = Substitutes(self._backend, self._search, dead)
         ranges = []
         async for endings, names in slice_ranges(self._backend, self._metadata):
             if await self._count(endings, names, count):
@@ -235,7 +236,8 @@ class Repair:
         having = await self._search.having(list(unsure.values()))
 
         async def provide(name: str) -> None:
-            if await self._substitutes.provide(unsure[name], having[name]) < replicas:
+            created = await self._substitutes.provide(unsure[name], having[name])
+            if len(having[name]) + created < replicas:
                 rest.too_few += 1
             elif copies[name] < replicas:
                 self.count.too_few = max(self.count.too_few - 1, 0)

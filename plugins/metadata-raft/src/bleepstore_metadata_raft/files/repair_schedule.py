@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections.abc import Sequence
 from time import monotonic
 
@@ -25,6 +26,7 @@ from bleepstore.storage import Measure, StorageFault, Unavailable
 from bleepstore.turns import is_set_within
 
 from bleepstore_metadata_raft.files.copy_count import Progress
+from bleepstore_metadata_raft.files.healing import Healing
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.faults import OtherRelease
@@ -43,9 +45,12 @@ POLL_INTERVAL = 1.0
 class RepairSchedule:
     """Decides when this node repairs missing copies."""
 
-    def __init__(self, backend: SpreadBackend, metadata: SqliteEngine) -> None:
+    def __init__(
+        self, backend: SpreadBackend, metadata: SqliteEngine, *, heal_after: float = math.inf
+    ) -> None:
         self.backend = backend
         self.repair = Repair(backend, metadata)
+        self.healing = Healing(backend, metadata, heal_after)
         self.fetching, self.draining = Progress(), Progress()
         self._membership = backend.membership
         self._requests = 0
@@ -97,11 +102,13 @@ class RepairSchedule:
         """This node may lack copies. Distrust the count until the next round."""
         self._requests += 1
         self._wake.set()
+        self.healing.repeat()
 
     def repeat(self) -> None:
         """Start another round after the usual delay."""
         self._is_due = True
         self._wake.set()
+        self.healing.repeat()
 
     async def settle(self, seconds: float) -> None:
         """Look for vanished files, and give a round that is needed or under way some time to end."""
@@ -140,7 +147,8 @@ class RepairSchedule:
         if copies.needed < copies.replicas:  # this node may have stopped while it sent copies
             for member in self._membership.others:
                 copies.notes.owe(member.id, has_too_few=False)
-        tasks = [asyncio.create_task(work) for work in (self._rounds(), self._watch(), self._poll())]
+        loops = self._rounds(), self._watch(), self._poll(), self.healing.run()
+        tasks = [asyncio.create_task(loop) for loop in loops]
         try:
             for task in (await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0]:
                 task.result()
@@ -190,7 +198,7 @@ class RepairSchedule:
             self._publish()
 
         self.is_idle, failed_before = False, self.repair.failed
-        await self.repair.round(counted)
+        await self.repair.round(counted, dead=self.healing.replaced)
         self.is_idle, self._has_room = True, False
         if self.stalled_since is None or self.repair.failed < failed_before or not self.repair.failed:
             self.stalled_since = monotonic() if self.repair.failed else None
@@ -266,9 +274,14 @@ class RepairSchedule:
         self.fetching.update(count.missing, now)
         self.draining.update(count.surplus if self.is_draining else 0, now)
         seconds = (self.draining if self.is_draining else self.fetching).seconds_left(now)
+        to_heal = self.healing.left or 0
+        self.healing.progress.update(to_heal, now)
+        if to_heal and not seconds:
+            seconds = None if self.healing.obstacles else self.healing.progress.seconds_left(now)
+        owed = notes.owed() - self.healing.healed_writes
         values = {
             "files_with_too_few_copies": (
-                self.too_few + notes.owed().total(),
+                self.too_few + to_heal + owed.total(),
                 "Files that this node should have or has written, with fewer copies than storage.replicas.",
             ),
             "files_without_copy": (

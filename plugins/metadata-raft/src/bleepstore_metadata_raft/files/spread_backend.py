@@ -265,11 +265,13 @@ class SpreadBackend(ForwardingBackend):
         size: int | None = None,
         *,
         is_last: bool = False,
+        is_healing: bool = False,
     ) -> None:
         """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
         target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
         async with self.locked(name):
-            if (claim := await self.copies.room.claim(size, is_last=is_last)) is None:
+            claim = await self.copies.room.claim(size, is_last=is_last, is_healing=is_healing)
+            if claim is None:
                 raise self.copies.no_room()
             try:
                 is_stored = await self._store(

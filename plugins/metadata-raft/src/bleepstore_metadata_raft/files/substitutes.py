@@ -1,4 +1,4 @@
-"""Creates copies on other nodes for files of which this node is a holder, and for which it has no room."""
+"""Creates copies on further nodes, in place of those of holders that are full or dead."""
 
 from __future__ import annotations
 
@@ -13,36 +13,58 @@ from bleepstore_metadata_raft.node_site import zone_of
 
 
 class Substitutes:
-    """The work of one round."""
+    """The work that follows one search."""
 
-    def __init__(self, backend: SpreadBackend, search: CopySearch) -> None:
+    def __init__(self, backend: SpreadBackend, search: CopySearch, dead: Collection[str] = ()) -> None:
+        """``dead``: the members whose copies are replaced by ``healing``."""
+        self._client = backend.client
         self._copies = backend.copies
         self._search = search
+        self._dead = dead
+        self._healing_space: dict[str, int] = {}
+        """The bytes that each member has last offered for healing."""
         self.created = 0
         self.fault = ""
         """The last reason why a copy could not be sent to a node with room."""
+        self.full: set[str] = set()
+        """The members that were passed over for lack of space."""
+        self.awaited: set[str] = set()
+        """The members that should get a copy, do not answer, and are not dead yet."""
 
-    async def provide(self, blob: Blob, having: Sequence[Member]) -> int:
+    async def provide(self, blob: Blob, having: Sequence[Member], *, expected: Collection[str] = ()) -> int:
         """Send a blob to the next nodes with room, until it has enough copies in enough zones.
 
-        Returns the number of copies. ``having``: the members with one. Copies on drained nodes do not count.
-        A node that does not answer keeps its place, because a restart must not cause copies of all its files.
+        ``having``: the members with a copy. Copies on drained nodes do not count. ``expected``: holders that
+        fetch their own copies. Returns the number of copies that were created.
         """
-        copies, draining = self._copies, self._copies.membership.draining
-        lasting = {member.id for member in having} - draining
-        members = {member.id: member for member in copies.membership.others if member.id not in draining}
-        total = len(having)
-        if any(self._is_wanted(id, lasting) for id in members.keys() - lasting):
-            await copies.other_rooms.ask(members[id] for id in members.keys() - self._search.silent)
-        for id in self._candidates(blob, members.values(), lasting):
+        copies = self._copies
+        draining = copies.membership.draining
+        lasting = {member.id for member in having}.union(expected) - draining
+        members = {member.id: member for member in copies.membership.others}
+        candidates = members.keys() - lasting - draining
+        dead = candidates.intersection(self._dead)
+        living = candidates - dead
+        if any(self._is_wanted(id, lasting) for id in living):
+            await copies.other_rooms.ask(members[id] for id in living - self._search.silent)
+        usable = {id for id in living if copies.other_rooms.fits(members[id], blob.size)}
+        self.full |= living - usable
+
+        # If a dead member should have had one of the copies, the lower limit of space applies.
+        lacking = max(copies.replicas - len(lasting), 1)
+        is_healing = not dead.isdisjoint(copies.preferred(blob.name, usable | dead, lasting)[:lacking])
+        created = 0
+        for id in copies.preferred(blob.name, usable, lasting):
             if not self._is_wanted(id, lasting):
                 continue
             if id in self._search.silent:
+                # The node keeps its place, because a restart must not cause copies of all its files.
+                self.awaited.add(id)
                 lasting.add(id)
-            elif await self._send(blob, having, members[id]):
+            elif await self._send(blob, having, members[id], is_healing=is_healing):
                 lasting.add(id)
-                total += 1
-        return total
+                created += 1
+        self.created += created
+        return created
 
     def _is_wanted(self, member: str, having: Collection[str]) -> bool:
         """Whether a blob lacks a copy, or one in the zone of this member."""
@@ -50,24 +72,40 @@ class Substitutes:
         zones = {zone_of(id, sites) for id in having}
         return len(having) < replicas or (len(zones) < replicas and zone_of(member, sites) not in zones)
 
-    def _candidates(self, blob: Blob, members: Collection[Member], having: Collection[str]) -> list[str]:
-        rooms = self._copies.other_rooms
-        usable = {
-            member.id for member in members if member.id not in having and rooms.fits(member, blob.size)
-        }
-        return self._copies.preferred(blob.name, usable, having)
-
-    async def _send(self, blob: Blob, sources: Sequence[Member], target: Member) -> bool:
-        for source in sources:
+    async def _send(self, blob: Blob, sources: Sequence[Member], target: Member, *, is_healing: bool) -> bool:
+        if is_healing and not await self._has_healing_space(target, blob.size):
+            return False
+        me = self._copies.membership.me
+        for member in sources:
+            source = None if member.id == me.id else member
             try:
-                copy = await self._copies.send(blob, target, source=source)
+                copy = await self._copies.send(blob, target, source=source, is_healing=is_healing)
             except StorageFault as fault:
                 self.fault = str(fault)
                 continue
             if copy.is_durable:
-                self.created += 1
                 return True
             if isinstance(copy.fault, OutOfSpace):
+                self.full.add(target.id)
+                self._healing_space.pop(target.id, None)
                 break
             self.fault = str(copy.fault)
+            if self._copies.membership.has_left(target.id):
+                # Otherwise each further file would wait for a timeout.
+                self._search.silent.add(target.id)
         return False
+
+    async def _has_healing_space(self, member: Member, size: int) -> bool:
+        """The member itself enforces the limit. This avoids sending files that it would refuse."""
+        if member.id not in self._healing_space:
+            try:
+                room = await self._client.ask(member, "GET", "/room")
+            except StorageFault as fault:
+                self.fault = str(fault)
+                self._search.silent.add(member.id)
+                return False
+            self._healing_space[member.id] = room.get("healing", 0)
+        if self._healing_space[member.id] <= size:
+            self.full.add(member.id)
+            return False
+        return True

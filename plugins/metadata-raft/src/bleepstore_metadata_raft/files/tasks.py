@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -62,7 +63,9 @@ def _schedule(services: Services) -> RepairSchedule | None:
     """The rounds of this node, or ``None`` if all nodes use the same storage."""
     if RepairSchedule not in services.shared and (backend := _spread(services)) is not None:
         assert isinstance(services.metadata, RaftEngine)
-        services.shared[RepairSchedule] = RepairSchedule(backend, services.metadata)
+        cluster: ClusterSettings = services.settings.sections["cluster"]
+        heal_after = math.inf if cluster.heal_after == "off" else cluster.heal_after / 1000
+        services.shared[RepairSchedule] = RepairSchedule(backend, services.metadata, heal_after=heal_after)
     return services.shared.get(RepairSchedule)
 
 

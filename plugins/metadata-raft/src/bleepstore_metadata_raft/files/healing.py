@@ -1,0 +1,158 @@
+"""Replaces the copies of members that have been out of service for ``cluster.heal_after``.
+
+The first node in a file's order that is in service and has a copy sends a *substitute* to the next node. The
+placement does not change. So ``repair`` deletes the substitute like any surplus copy, after the dead member
+has returned and confirmed its own. If the member is removed instead, the next node becomes the holder.
+
+This module decides when a ``healing_pass`` runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter
+from collections.abc import Callable
+from time import monotonic
+
+from bleepstore.sqlite.engine import SqliteEngine
+
+from bleepstore_metadata_raft.files.copy_count import Progress
+from bleepstore_metadata_raft.files.dead_members import dead_members, older_members
+from bleepstore_metadata_raft.files.healing_pass import HealingPass, Obstacles
+from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
+
+POLL_INTERVAL = 1.0
+"""Seconds between two looks at the members."""
+REST = 10
+"""The pause before a pass is repeated is this many times as long as its count took, within ``PAUSES``."""
+PAUSES = (3.0, 3600.0)
+DAY = 24 * 60 * 60.0
+
+log = logging.getLogger("bleepstore.raft")
+
+
+class Healing:
+    """The part of one node."""
+
+    def __init__(self, backend: SpreadBackend, metadata: SqliteEngine, heal_after: float) -> None:
+        """``heal_after``: seconds. Infinity turns healing off."""
+        self._backend = backend
+        self._membership = backend.membership
+        self._metadata = metadata
+        self._heal_after = heal_after
+        self._is_due = False
+        self._pass: HealingPass | None = None
+        """The last pass that has finished its count, for the present dead members."""
+        self.progress = Progress()
+        self._stopped: HealingPass | None = None
+        """The last complete pass, if it has left files that this node must send."""
+        self.healed_writes = Counter[str]()
+        """The part of :meth:`CopyNotes.owed` that has got substitutes since."""
+
+    @property
+    def dead(self) -> frozenset[str]:
+        """The dead members. A node that is out of service knows none, because its view may be old."""
+        if not (self._metadata.has_lease and self._membership.in_service(self._membership.me.id)):
+            return frozenset()
+        return dead_members(self._membership, self._heal_after)
+
+    @property
+    def replaced(self) -> frozenset[str]:
+        """The members whose copies this node may replace now."""
+        return frozenset() if older_members(self._membership) else self.dead
+
+    @property
+    def left(self) -> int | None:
+        """The number of files that this node must still send. ``None``: they are not counted."""
+        return None if self._pass is None else self._pass.left
+
+    @property
+    def obstacles(self) -> Obstacles | None:
+        """The reasons why healing has stopped, until a later pass makes progress."""
+        if self._stopped is None or self._pass is None:
+            return None
+        has_resumed = self._pass is not self._stopped and self._pass.created > 0
+        return None if has_resumed else self._stopped.obstacles
+
+    def repeat(self) -> None:
+        """Substitutes may be missing. Start another pass after the usual pause."""
+        self._is_due = True
+
+    async def run(self) -> None:
+        """Heal until cancelled. Raises the errors of the engines."""
+        while True:
+            if dead := self.replaced:
+                await self._heal(dead)
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def _heal(self, dead: frozenset[str]) -> None:
+        """Repeat passes as long as the dead members and the holders stay the same."""
+        layout = self._membership.layout
+        has_ended = False
+
+        def must_end() -> bool:
+            # It stays true, because a pass that has skipped files must not count as complete.
+            nonlocal has_ended
+            has_ended = has_ended or self.replaced != dead or self._membership.layout != layout
+            return has_ended
+
+        log.info("healing: replacing the copies on %s, which is out of service", " and ".join(sorted(dead)))
+        try:
+            while not must_end():
+                owed = self._owed_to(dead)
+                pause = await self._run_pass(dead, must_end)
+                ended = monotonic()
+                while not must_end():
+                    is_due = self._is_due or self._owed_to(dead) != owed
+                    if monotonic() - ended >= (pause if is_due else DAY):
+                        break
+                    await asyncio.sleep(POLL_INTERVAL)
+        finally:
+            self._pass = None
+            self._stopped = None
+            self.healed_writes = Counter()
+            self.progress = Progress()
+
+    def _owed_to(self, dead: frozenset[str]) -> Counter[str]:
+        """The writes of this node that have too few copies because of these members."""
+        owed = self._backend.copies.notes.owed()
+        return Counter({id: owed[id] for id in dead})
+
+    async def _run_pass(self, dead: frozenset[str], must_end: Callable[[], bool]) -> float:
+        """Returns the seconds after which the pass may be repeated."""
+        self._is_due = False
+        owed = self._owed_to(dead)
+        began = monotonic()
+        current = HealingPass(self._backend, self._metadata, dead, must_end)
+        await current.count()
+        pause = min(max(REST * (monotonic() - began), PAUSES[0]), PAUSES[1])
+        self._pass = current
+        self.progress.update(current.left, monotonic())
+        await current.send()
+        self._remind_others(current)
+        if must_end():
+            return pause
+
+        if current.created:
+            log.info("healing: sent %d copies to other nodes", current.created)
+        if current.left and self._stopped is None:
+            log.warning(
+                "healing: %d files are left with too few copies; see `bleepstore status`", current.left
+            )
+        self._stopped = current if current.left else None
+        # A scan can miss a reference that moves to another row, so the last pass must find nothing.
+        if current.left or current.other_senders or current.created:
+            self.repeat()
+        if not current.left and not current.other_senders:
+            self._membership.healed_here = dead
+            self.healed_writes = owed
+        return pause
+
+    def _remind_others(self, ended: HealingPass) -> None:
+        members = set(ended.other_senders)
+        if ended.created:
+            # If the dead member has just returned, the receivers may have counted their surplus too early.
+            members.update(member.id for member in self._membership.others)
+        for id in members:
+            self._backend.copies.notes.remind(id)

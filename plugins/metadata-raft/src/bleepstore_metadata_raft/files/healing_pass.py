@@ -1,0 +1,158 @@
+"""One pass of ``healing`` over the files of this node.
+
+Like a round of ``repair``, a pass first counts and then copies, and keeps no queue that a crash could lose.
+It never deletes a file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import dataclass, field
+
+from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.storage import Blob
+
+from bleepstore_metadata_raft.files.batching import batches, for_each
+from bleepstore_metadata_raft.files.copy_search import QUESTION, CopySearch
+from bleepstore_metadata_raft.files.slice_ranges import slice_ranges, stored_names
+from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
+from bleepstore_metadata_raft.files.substitutes import Substitutes
+from bleepstore_metadata_raft.membership import Member
+
+
+@dataclass(frozen=True, slots=True)
+class Shortage:
+    """A file that has too few copies without those on dead members."""
+
+    blob: Blob
+    having: list[Member]
+    """The members that answer and have a copy, this node first."""
+    expected: set[str]
+    """The holders that are not dead. If one lacks its copy, its own repair takes care of that."""
+    lacking: int
+    """The number of further copies that the file needs."""
+    sender: str
+    """The member that sends them."""
+
+
+@dataclass(slots=True)
+class Obstacles:
+    """The reasons why a pass has left files with too few copies. See :class:`Substitutes`."""
+
+    full: set[str] = field(default_factory=set)
+    awaited: set[str] = field(default_factory=set)
+    fault: str = ""
+
+
+class HealingPass:
+    """Call :meth:`count` and then :meth:`send`. Both raise the errors of the engines."""
+
+    def __init__(
+        self,
+        backend: SpreadBackend,
+        metadata: SqliteEngine,
+        dead: frozenset[str],
+        must_end: Callable[[], bool],
+    ) -> None:
+        self._backend = backend
+        self._membership = backend.membership
+        self._metadata = metadata
+        self._dead = dead
+        self._must_end = must_end
+        self._search = CopySearch(backend)
+        self._ranges: list[range] = []
+        self.left = 0
+        """The number of files that this node must still send."""
+        self.created = 0
+        self.other_senders: set[str] = set()
+        """The members that must send files of which this node also has a copy."""
+        self.obstacles = Obstacles()
+
+    async def count(self) -> None:
+        async for endings, names in slice_ranges(self._backend, self._metadata):
+            before = self.left
+            async for batch in self._batches(endings, names):
+                self.left += len(await self._own_shortages(batch))
+            if self.left > before:
+                self._ranges.append(endings)
+
+    async def send(self) -> None:
+        failed = 0
+        for endings in self._ranges:
+            async for batch in self._batches(endings, await stored_names(self._backend, endings)):
+                # A copy that arrived after its node had removed the garbage would never be deleted.
+                with self._metadata.reading():
+                    failed += await self._send(await self._own_shortages(batch))
+        if not self._must_end():
+            self.left = failed
+
+    async def _batches(self, endings: range, names: set[str]) -> AsyncIterator[Sequence[Blob]]:
+        """Those of the files ``names`` that are in use and have a dead holder."""
+        if self._must_end():
+            return
+        placement = self._backend.copies.placement
+        blobs = {}
+        async for blob in self._metadata.blobs(endings):
+            if blob.name in names and not self._dead.isdisjoint(placement.holders(blob.name)):
+                blobs[blob.name] = blob
+        for batch in batches(list(blobs.values()), QUESTION):
+            if self._must_end():
+                return
+            yield batch
+
+    async def _own_shortages(self, blobs: Sequence[Blob]) -> list[Shortage]:
+        """The blobs that this node must send."""
+        # A pass can take hours, so members that have returned to service are asked again.
+        self._search.silent = set(filter(self._membership.has_left, self._search.silent))
+        # A dead member may still answer. Its copies do not count, because nothing would report its end.
+        self._search.silent |= self._dead
+        deleted = await self._metadata.garbage_among([blob.name for blob in blobs])
+        in_use = [blob for blob in blobs if blob.name not in deleted]
+        elsewhere = await self._search.having(in_use)
+        shortages = []
+        for blob in in_use:
+            shortage = self._shortage(blob, [self._membership.me, *elsewhere[blob.name]])
+            if shortage is None:
+                continue
+            if shortage.sender == self._membership.me.id:
+                shortages.append(shortage)
+            else:
+                self.other_senders.add(shortage.sender)
+        return shortages
+
+    def _shortage(self, blob: Blob, having: list[Member]) -> Shortage | None:
+        placement = self._backend.copies.placement
+        holders = placement.holders(blob.name)
+        expected = set(holders) - self._dead
+        owners = {member.id for member in having}
+        lacking = len(holders) - len(expected | (owners - self._membership.draining))
+        if lacking <= 0:
+            return None
+        # The holders come first in the order. If all of them are dead, a substitute continues.
+        senders = (
+            id for id in placement.order(blob.name) if id in owners and self._membership.in_service(id)
+        )
+        return Shortage(blob, having, expected, lacking, sender=next(senders, self._membership.me.id))
+
+    async def _send(self, shortages: Sequence[Shortage]) -> int:
+        """Returns the number of files that still have too few copies."""
+        substitutes = Substitutes(self._backend, self._search, self._dead)
+        failed = 0
+
+        async def send(shortage: Shortage) -> None:
+            nonlocal failed
+            created = await substitutes.provide(shortage.blob, shortage.having, expected=shortage.expected)
+            self.created += created
+            if created < shortage.lacking:
+                failed += 1
+            else:
+                # Later writes are not in the count, so it must not reach 0 before the pass ends.
+                self.left = max(self.left - 1, 1)
+
+        by_urgency = sorted(shortages, key=lambda shortage: len(shortage.having))
+        await for_each(by_urgency, send, until=self._must_end)
+        if failed:
+            self.obstacles.full |= substitutes.full
+            self.obstacles.awaited |= substitutes.awaited
+            self.obstacles.fault = substitutes.fault or self.obstacles.fault
+        return failed
