@@ -210,6 +210,10 @@ def test_user_benchmark_reports_the_start_and_the_listing() -> None:
     assert min(result["start"]["s"], result["user_list"]["s"]) > 0
 
 
+def test_repair_benchmark_fetches_the_share_of_a_node() -> None:
+    assert 600 < output_of("repair_scans.py", "--rows", "1000")["fetched"] < 750
+
+
 def test_session_benchmark_reports_each_request_and_signer() -> None:
     result = output_of("session_cost.py", "--requests", "64", "--rounds", "1")
     assert len(result) == 18
