@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.storage import BackendFailed, Blob, Damaged
+from bleepstore.storage import BackendFailed, Blob, BlobMissing, Damaged
 from bleepstore.testing.storage import MIB, open_files, random_bytes
 from bleepstore_backend_local import backend
 from bleepstore_backend_local.backend import LocalBackend
@@ -193,6 +193,13 @@ async def test_another_blob_in_its_place_is_found(way, storage, put):
 async def test_damage_after_the_first_piece_comes_after_the_right_bytes(way, storage, blob):
     change(storage.path(blob.name), MIB + 5, 1)
     assert await taken(storage, blob) == DATA[:MIB]
+
+
+@pytest.mark.usefixtures("page_cache")
+async def test_missing_blob_is_reported_without_a_thread(storage, monkeypatch):
+    monkeypatch.delattr(reading.LocalReader, "open")
+    with pytest.raises(BlobMissing):
+        await storage.open(Blob(name="0" * 32, size=1))
 
 
 @pytest.mark.usefixtures("page_cache")

@@ -260,7 +260,10 @@ class LocalBackend(BlobFolder, StorageBackend):
         path = blob_path(self.root, blob.name)
         try:
             reader = self._open_cached(path, blob, start, length)
-        except FileNotFoundError:
+        except FileNotFoundError as error:
+            if self._disk_set is None and self.disk_set() is None:
+                # A thread would find the same. In a cluster, this happens for each file of another node.
+                raise BlobMissing(blob.name) from error
             return await self._open_anywhere(blob, start, length, skip_first=True)
         if reader is None:
             return await self._open_anywhere(blob, start, length)
