@@ -348,6 +348,14 @@ async def test_reply_waits_for_its_reader_and_ends_when_the_reader_closes(pair, 
     assert "cut off" not in caplog.text
 
 
+async def test_reply_that_never_waits_lets_other_tasks_run(pair, monkeypatch):
+    monkeypatch.setattr(Connection, "pause_writing", lambda _: None)
+    await pair.echo()
+    with contextlib.closing(await pair.client.call(pair.member, "GET", "/many")) as call:
+        await call.answer()
+        assert pair.sent < MANY
+
+
 async def test_buffer_may_change_after_it_was_written(pair):
     call = await pair.client.call(pair.member, "PUT", "/echo", body=True)
     buffer = bytearray(b"old")

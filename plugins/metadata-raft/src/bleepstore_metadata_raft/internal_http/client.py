@@ -189,6 +189,7 @@ class Call:
             if not connection.is_open:
                 raise self._lost(connection.fault or CLOSED)
             connection.send_chunk(head, piece)
+            await connection.share_loop()
             while connection.is_congested:
                 await self._wait(PROGRESS_TIMEOUT)
 

@@ -22,6 +22,8 @@ MAX_UNREAD = 1024 * 1024
 """The connection stops reading from its socket while more bytes than this wait for their consumer."""
 MAX_UNSENT = 128 * 1024
 """Fewer bytes than this wait until the next turn of the event loop, so that a small message is one write."""
+BYTES_PER_TURN = 2 * 1024 * 1024
+"""Other tasks run after a connection has sent this many bytes."""
 CLOSED = "the connection was closed"
 
 Parser = TypeVar("Parser", httptools.HttpRequestParser, httptools.HttpResponseParser)
@@ -71,6 +73,7 @@ class Connection(asyncio.Protocol, Generic[Parser]):
         self._is_paused = False
         self._unsent: list[Buffer] = []
         self._unsent_size = 0
+        self._sent_in_turn = 0
 
     @property
     def is_open(self) -> bool:
@@ -167,6 +170,12 @@ class Connection(asyncio.Protocol, Generic[Parser]):
         if self._unsent_size >= MAX_UNSENT:
             self._flush()
 
+    async def share_loop(self) -> None:
+        """Call this between chunks. A cached file for a fast node never waits, and would delay heartbeats."""
+        if self._sent_in_turn >= BYTES_PER_TURN:
+            self._sent_in_turn = 0
+            await asyncio.sleep(0)
+
     def end_body(self) -> None:
         self._send(b"0\r\n\r\n")
         self._flush()
@@ -176,6 +185,7 @@ class Connection(asyncio.Protocol, Generic[Parser]):
             self._loop.call_soon(self._flush)
         self._unsent.append(data)
         self._unsent_size += len(data)
+        self._sent_in_turn += len(data)
 
     def _flush(self) -> None:
         unsent = self._unsent

@@ -291,6 +291,7 @@ async def _send_piece(connection: ServerConnection, frames: Frames, piece: bytes
     """Waits if the other node is slower. Raises Unavailable if it has closed the connection."""
     for head, data in frames.seal(piece):
         connection.send_chunk(head, data)
+        await connection.share_loop()
         while connection.is_congested and connection.is_open:
             await connection.wait()
         if not connection.is_open:
