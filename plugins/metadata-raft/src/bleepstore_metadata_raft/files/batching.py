@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from bleepstore.turns import in_turns
+
 AT_ONCE = 4
 """Blobs that are copied at the same time."""
 
@@ -24,7 +26,8 @@ async def for_each(
     remaining = iter(items)
 
     async def worker() -> None:
-        for item in remaining:
+        # Work that is skipped never waits, and this process must keep sending heartbeats.
+        async for item in in_turns(remaining):
             if until():
                 return
             await work(item)

@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 from bleepstore.storage import Blob, BlobReader, Unavailable
+from bleepstore.turns import in_turns
 
 from bleepstore_metadata_raft.files.blob_names import NAME
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
@@ -84,7 +85,11 @@ class BlobRequests:
         blobs = [Blob(name=_name(name), size=int(size)) for name, size in question["blobs"]]
         # Checked before and after: this node may begin or finish to delete a copy while it opens the files.
         leaving = self._backend.being_deleted if is_promise else set()
-        held = [blob.name for blob in blobs if blob.name not in leaving and await self._backend.has(blob)]
+        held = [
+            blob.name
+            async for blob in in_turns(blobs)
+            if blob.name not in leaving and await self._backend.has(blob)
+        ]
         return as_json([name for name in held if name not in leaving])
 
     async def _in_flight(self, incoming: Incoming) -> Answer:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 
 from bleepstore.metadata import MetadataEngine
 from bleepstore.storage import Blob, StorageFault
+from bleepstore.turns import in_turns
 
 from bleepstore_metadata_raft.files.batching import batches
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
@@ -81,6 +82,6 @@ class CopySearch:
         return total
 
     async def _absent(self, blobs: Sequence[Blob], member: str) -> dict[str, Blob]:
-        elsewhere = [blob for blob in blobs if not await self._backend.has(blob)]
+        elsewhere = [blob async for blob in in_turns(blobs) if not await self._backend.has(blob)]
         counts = await self.count(elsewhere, 1, without=member)
         return {blob.name: blob for blob in elsewhere if not counts[blob.name]}

@@ -37,6 +37,7 @@ from bleepstore.storage import (
     StorageFault,
     Unavailable,
 )
+from bleepstore.turns import in_turns
 
 from bleepstore_metadata_raft.files.batching import batches, for_each
 from bleepstore_metadata_raft.files.copy_count import CopyCount
@@ -161,7 +162,7 @@ class Repair:
         self, count: CopyCount, blobs: Sequence[Blob], copies: Mapping[str, int]
     ) -> None:
         has_all_disks = not await self._backend.missing_disks()
-        for blob in blobs:
+        async for blob in in_turns(blobs):
             if has_all_disks and copies[blob.name] and not await self._backend.copies.room.fits(blob.size):
                 count.add_passed_over(blob.size)
             else:
@@ -181,7 +182,9 @@ class Repair:
             with self._metadata.reading():
                 deleted = await self._metadata.garbage_among([blob.name for blob in batch])
                 absent = [
-                    blob for blob in batch if blob.name not in deleted and not await self._backend.has(blob)
+                    blob
+                    async for blob in in_turns(batch)
+                    if blob.name not in deleted and not await self._backend.has(blob)
                 ]
                 copies = await self._search.count(absent, self._backend.copies.replicas)
                 without_copy += [blob for blob in absent if not copies[blob.name]]
