@@ -182,9 +182,9 @@ async def test_changed_frame_reaches_neither_handler_nor_caller(
 ):
     if algorithm:
         await pair.client.ask(pair.member, "GET", "/one")
-    send_chunk = Connection.send_chunk
+    send_frame = Connection.send_frame
     monkeypatch.setattr(
-        Connection, "send_chunk", lambda self, head, data=b"": send_chunk(self, head, b"2" * len(data))
+        Connection, "send_frame", lambda self, head, data=b"": send_frame(self, head, b"2" * len(data))
     )
     if method == "PUT":
         with pytest.raises(StorageFault):

@@ -1,5 +1,6 @@
 """Requests without the secret are refused, and so is data that was changed in transit."""
 
+import asyncio
 import hmac
 import random
 
@@ -176,6 +177,25 @@ async def test_closed_client_keeps_no_connection(cluster):
         await client.ask(other, "GET", "/in-flight")
         assert sum(map(len, client._idle.values())) == kept
         client.close()
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    "anyio_backend", ["asyncio", ("asyncio", {"use_uvloop": True})], ids=["asyncio", "uvloop"]
+)
+@pytest.mark.parametrize("uses_tls", [False, True], ids=["plain", "tls"])
+async def test_concurrent_transfers_do_not_mix_in_the_shared_read_buffer(tmp_path, put, read, uses_tls):
+    cluster = Cluster(tmp_path)
+    await cluster.add("a", "b", tls=Authority.issue(tmp_path) if uses_tls else None)
+
+    async def write_and_read(seed: int) -> None:
+        data = random.Random(seed).randbytes(10 * FRAME + seed)
+        blob = await put(cluster["a"], data)
+        cluster["a"].path(blob).unlink()
+        assert await read(cluster["a"], blob) == data
+
+    await asyncio.gather(*map(write_and_read, range(3)))
+    await cluster.stop()
 
 
 @pytest.mark.anyio

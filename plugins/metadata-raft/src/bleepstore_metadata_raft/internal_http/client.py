@@ -15,12 +15,13 @@ import ssl
 import time
 from collections.abc import AsyncIterator
 from contextlib import closing
+from functools import partial
 from typing import Any
 
 import httptools
 from bleepstore.storage import Buffer, StorageFault, Unavailable
 
-from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection
+from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection, new_read_buffer
 from bleepstore_metadata_raft.internal_http.faults import REFUSAL, SECRET, OtherSecret, fault_of
 from bleepstore_metadata_raft.internal_http.signing import (
     ALGORITHM,
@@ -50,8 +51,8 @@ NO_REPLY = "it closed the connection without a reply: it has stopped, or its clu
 class ClientConnection(Connection[httptools.HttpResponseParser]):
     """A connection to the server of another node."""
 
-    def __init__(self) -> None:
-        super().__init__(httptools.HttpResponseParser)
+    def __init__(self, read_buffer: memoryview) -> None:
+        super().__init__(httptools.HttpResponseParser, read_buffer)
         self.offers_blake3 = False
         """Whether the last reply on this connection offered BLAKE3."""
 
@@ -68,6 +69,7 @@ class Client:
         self.membership = membership
         self.secret = secret
         self._tls = tls
+        self._new_connection = partial(ClientConnection, new_read_buffer())
         self.blake3_addresses: set[str] = set()
         """The addresses whose last reply offered BLAKE3."""
         self._idle: dict[str, list[ClientConnection]] = {}
@@ -122,7 +124,7 @@ class Client:
         name = "" if self._tls is not None else None
         async with asyncio.timeout(CONNECT_TIMEOUT):
             _, connection = await asyncio.get_running_loop().create_connection(
-                ClientConnection, host.strip("[]"), int(port), ssl=self._tls, server_hostname=name
+                self._new_connection, host.strip("[]"), int(port), ssl=self._tls, server_hostname=name
             )
         return connection
 
@@ -188,7 +190,7 @@ class Call:
         for head, piece in self._sealed.seal(bytes(data)):
             if not connection.is_open:
                 raise self._lost(connection.fault or CLOSED)
-            connection.send_chunk(head, piece)
+            connection.send_frame(head, piece)
             await connection.share_loop()
             while connection.is_congested:
                 await self._wait(PROGRESS_TIMEOUT)
@@ -197,7 +199,7 @@ class Call:
         """End the body, and wait for the head of the reply. Raises the fault in the reply."""
         connection = self._own_connection()
         if self._sealed is not None:
-            connection.send_chunk(self._sealed.end())
+            connection.send_frame(self._sealed.end())
             connection.end_body()
         reply = connection.message
         while not reply.has_head:

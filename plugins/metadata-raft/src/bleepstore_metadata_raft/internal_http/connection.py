@@ -8,6 +8,7 @@ is enforced here. Outgoing bodies are always chunked.
 from __future__ import annotations
 
 import asyncio
+import mmap
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -18,6 +19,8 @@ from bleepstore.storage import Buffer
 
 MAX_HEAD = 16 * 1024
 """Maximum size of a head in bytes. It also limits trailers and the extensions of chunks."""
+READ = 1024 * 1024 + MAX_HEAD
+"""Maximum size of one read in bytes: four full frames with their heads."""
 MAX_UNREAD = 1024 * 1024
 """The connection stops reading from its socket while more bytes than this wait for their consumer."""
 MAX_UNSENT = 128 * 1024
@@ -27,6 +30,12 @@ BYTES_PER_TURN = 2 * 1024 * 1024
 CLOSED = "the connection was closed"
 
 Parser = TypeVar("Parser", httptools.HttpRequestParser, httptools.HttpResponseParser)
+
+
+def new_read_buffer() -> memoryview:
+    """Memory for reads from sockets. Connections can share it, because the parser copies the data at once."""
+    # Unlike a bytearray, a mapping takes no memory until it is used.
+    return memoryview(mmap.mmap(-1, READ, access=mmap.ACCESS_COPY))
 
 
 @dataclass(slots=True)
@@ -49,13 +58,16 @@ class Message:
         return self.headers.get(name.encode(), b"")
 
 
-class Connection(asyncio.Protocol, Generic[Parser]):
+class Connection(asyncio.BufferedProtocol, Generic[Parser]):
     """One task uses a connection: it checks the attributes, and calls :meth:`wait` until they change."""
 
     transport: asyncio.Transport
 
     def __init__(
-        self, parser: type[Parser], on_open: Callable[[Connection[Parser]], None] | None = None
+        self,
+        parser: type[Parser],
+        read_buffer: memoryview,
+        on_open: Callable[[Connection[Parser]], None] | None = None,
     ) -> None:
         self.parser: Parser = parser(self)
         self.message = Message()
@@ -64,6 +76,7 @@ class Connection(asyncio.Protocol, Generic[Parser]):
         self.is_congested = False
         """Whether the other node reads more slowly than this one sends."""
         self._on_open: Callable[[Connection[Parser]], None] | None = on_open
+        self._read_buffer = read_buffer
         self._loop = asyncio.get_running_loop()
         self._waiter: asyncio.Future[None] | None = None
         self._has_changed = False
@@ -161,17 +174,19 @@ class Connection(asyncio.Protocol, Generic[Parser]):
             raise ValueError("a path or header has a control character")
         self._send("\r\n".join(lines).encode("ascii") + b"\r\n\r\n")
 
-    def send_chunk(self, prefix: bytes, data: Buffer = b"") -> None:
-        """Send both parts as one chunk. ``data`` is not copied, so it must not change."""
-        self._send(b"%x\r\n%b" % (len(prefix) + len(data), prefix))
+    def send_frame(self, head: bytes, data: Buffer = b"") -> None:
+        """Send a frame. ``data`` is not copied, so it must not change."""
+        self._send(b"%x\r\n%b\r\n" % (len(head), head))
         if data:
+            # From a chunk of its own, the receiver's parser makes exactly the bytes that are verified.
+            self._send(b"%x\r\n" % len(data))
             self._send(data)
-        self._send(b"\r\n")
+            self._send(b"\r\n")
         if self._unsent_size >= MAX_UNSENT:
             self._flush()
 
     async def share_loop(self) -> None:
-        """Call this between chunks. A cached file for a fast node never waits, and would delay heartbeats."""
+        """Call this between frames. A cached file for a fast node never waits, and would delay heartbeats."""
         if self._sent_in_turn >= BYTES_PER_TURN:
             self._sent_in_turn = 0
             await asyncio.sleep(0)
@@ -201,8 +216,11 @@ class Connection(asyncio.Protocol, Generic[Parser]):
         if self._on_open is not None:
             self._on_open(self)
 
-    def data_received(self, data: bytes) -> None:
-        self._parse(memoryview(data))
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._read_buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._parse(self._read_buffer[:nbytes])
         if self._unread > MAX_UNREAD and not self._is_paused and self.is_open:
             self._is_paused = True
             self.transport.pause_reading()

@@ -22,7 +22,7 @@ from urllib.parse import parse_qsl
 import httptools
 from bleepstore.storage import StorageFault, Unavailable
 
-from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection
+from bleepstore_metadata_raft.internal_http.connection import CLOSED, Connection, new_read_buffer
 from bleepstore_metadata_raft.internal_http.faults import REFUSAL, SECRET, status_of
 from bleepstore_metadata_raft.internal_http.signing import (
     ALGORITHM,
@@ -97,7 +97,7 @@ class InternalServer:
     async def listen(self, address: str) -> AsyncIterator[int]:
         """Answer requests at ``host:port`` during the block. Yields the port. Raises OSError."""
         host, _, port = address.rpartition(":")
-        protocol = partial(Connection, httptools.HttpRequestParser, self._accept)
+        protocol = partial(Connection, httptools.HttpRequestParser, new_read_buffer(), self._accept)
         self._is_listening = True
         server = await asyncio.get_running_loop().create_server(
             protocol, host.strip("[]"), int(port), ssl=self._tls
@@ -276,7 +276,7 @@ async def _send_answer(connection: ServerConnection, frames: Frames, answer: Ans
         else:
             async for piece in answer:
                 await _send_piece(connection, frames, piece)
-        connection.send_chunk(frames.end())
+        connection.send_frame(frames.end())
     except StorageFault as fault:
         # A node closes the connection whenever its S3 client cancels a download.
         if connection.is_open:
@@ -290,7 +290,7 @@ async def _send_answer(connection: ServerConnection, frames: Frames, answer: Ans
 async def _send_piece(connection: ServerConnection, frames: Frames, piece: bytes) -> None:
     """Waits if the other node is slower. Raises Unavailable if it has closed the connection."""
     for head, data in frames.seal(piece):
-        connection.send_chunk(head, data)
+        connection.send_frame(head, data)
         await connection.share_loop()
         while connection.is_congested and connection.is_open:
             await connection.wait()

@@ -132,8 +132,8 @@ class Frames:
         self._number = 0
         self._signature: bytes | None = None
         """The signature of the frame whose data is arriving. ``None`` while a head is arriving."""
-        self._parts: list[memoryview] = []
-        """The received parts of that head or data. They are copied only once, when none is missing."""
+        self._parts: list[Buffer] = []
+        """The received parts of that head or data. They are joined when none is missing."""
         self._missing = _HEAD.size
         self.ended = False
         """Whether the last frame was received."""
@@ -167,7 +167,8 @@ class Frames:
                 raise Forged("a body continues after its last frame")
             part = rest[: self._missing]
             rest = rest[self._missing :]
-            self._parts.append(part)
+            # ``join`` returns a single bytes object without a copy, but it would copy a view.
+            self._parts.append(data if len(part) == len(data) else part)
             self._missing -= len(part)
             if self._missing:
                 return
