@@ -22,14 +22,14 @@ pytestmark = pytest.mark.anyio
     ("sync", "failing"), [(1, "abc"), (2, "b"), (2, "bc"), (2, "a"), (2, "ab"), (3, ""), (3, "c")]
 )
 async def test_write_succeeds_only_with_enough_copies(tmp_path, put, monkeypatch, writer, sync, failing):
-    publish = LocalStaged.publish
+    publish = LocalStaged._publish
 
-    async def publish_or_fail(staged):
+    def publish_or_fail(staged):
         if any(staged._backend is cluster[id].disk for id in failing):
             raise Unavailable("the sync has failed")
-        return await publish(staged)
+        publish(staged)
 
-    monkeypatch.setattr(LocalStaged, "publish", publish_or_fail)
+    monkeypatch.setattr(LocalStaged, "_publish", publish_or_fail)
     cluster = Cluster(tmp_path)
     await cluster.add("a", "b", "c", sync=sync, replicas=max(sync, 2))
     name = held_by(cluster, *"abc"[: max(sync, 2)])[0]

@@ -32,6 +32,7 @@ from bleepstore.storage import (
 from bleepstore_metadata_raft.files.blob_names import checked_name, is_blob_name
 from bleepstore_metadata_raft.files.copies import Copies
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
 from bleepstore_metadata_raft.files.own_room import Claim, OwnRoom
 from bleepstore_metadata_raft.files.spread_blob import SpreadBlob
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, SpreadReader
@@ -274,9 +275,8 @@ class SpreadBackend(ForwardingBackend):
             if claim is None:
                 raise self.copies.no_room()
             try:
-                is_stored = await self._store(
-                    await self.backend.stage(name, size=size, target=target), pieces, claim
-                )
+                staged = await self.backend.stage(name, size=size, target=target)
+                is_stored = await self._store(OnePieceBlob(staged, size), pieces, claim)
             except OutOfSpace:
                 self.copies.room.note_refusal()
                 raise

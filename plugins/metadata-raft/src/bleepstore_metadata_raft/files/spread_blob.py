@@ -16,12 +16,15 @@ from collections.abc import Iterable
 from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Target, Unavailable
 
 from bleepstore_metadata_raft.files.copies import Copies, Copy
+from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
 from bleepstore_metadata_raft.files.own_room import Claim
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_site import zone_of
 
 ZONE_WAIT = 6.0
 """Seconds for which a write without a copy in another zone waits for its nodes to leave service."""
+MAX_DELAYED = 64 * 1024
+"""Files up to this size are written when they are published, and larger ones while they are hashed."""
 PASSED_OVER = (OutOfSpace, Unavailable)
 """After these faults of this node's disk, a write continues on other nodes."""
 
@@ -63,7 +66,7 @@ class SpreadBlob(StagedBlob):
             await self._pass_over_own(copies.no_room())
         else:
             try:
-                self._staged = await copies.disk.stage(self.name, size=self._size, target=target)
+                self._staged = await self._stage_own(target)
             except PASSED_OVER as fault:
                 await self._own_disk_failed(fault)
         is_here, members = self._staged is not None, self._candidates()
@@ -83,6 +86,12 @@ class SpreadBlob(StagedBlob):
         wanted = copies.replicas - (is_here and not self._passes_on)
         self._begun = [self._new_copy(member, self._size) for member in members[:wanted]]
         self._spare = int(is_here and self._passes_on and len(self._begun) >= copies.needed)
+
+    async def _stage_own(self, target: Target | None) -> StagedBlob:
+        staged = await self._copies.disk.stage(self.name, size=self._size, target=target)
+        if self._size is not None and self._size <= MAX_DELAYED:
+            return OnePieceBlob(staged, self._size)
+        return staged
 
     def _new_copy(self, member: Member, size: int | None) -> Copy:
         # If a file of unknown size outgrows the room of all nodes, it cannot be sent again from here.
