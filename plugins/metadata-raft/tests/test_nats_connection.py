@@ -67,7 +67,7 @@ def connection(*servers: Server, heard: list[bytes]) -> NatsConnection:
         user=USER,
         password=PASSWORD,
         stream="log",
-        subject="news",
+        subjects=["news"],
         receive=lambda message: heard.append(message.data),
     )
 

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import random
+import time
 from collections.abc import Mapping
 from contextlib import closing
+from functools import partial
 from itertools import cycle, product
 from pathlib import Path
+from typing import Any
 
 import pytest
 from bleepstore.problems import Problems
@@ -15,6 +18,7 @@ from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore_backend_local.blobs.label_attribute import read_label
+from bleepstore_metadata_raft import node_messages
 
 from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic
@@ -94,6 +98,35 @@ def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> No
         for node in nodes:  # the labels that new nodes wrote have survived the way back
             files = (node.directory / "data/objects/blobs").glob("*/*")
             assert any(read_label(path, path.name) for path in files), node.name
+
+
+def test_writes_among_nodes_of_0_6_do_not_wait_for_regular_reports(tmp_path: Path) -> None:
+    """A node of 0.6 has no inbox for receipts, even if its previous run had one."""
+    code = environment_of("8492c8f", tmp_path / "code")
+    with running(tmp_path, None, codes=[code, {}, {}]) as nodes:
+        client(nodes[0]).create_bucket(Bucket="upgraded")
+        check_writes_are_prompt(nodes)
+        nodes[1].stop()
+        nodes[1].code = code
+        nodes[1].start()
+        check_writes_are_prompt(nodes)
+
+
+def check_writes_are_prompt(nodes: list[Node]) -> None:
+    wait_for(lambda: are_whole(nodes), "nodes in service")
+    clients = [client(node) for node in nodes]
+    count = 10
+
+    def is_prompt(writer: Any) -> bool:
+        start = time.monotonic()
+        for _ in range(count):
+            etag = writer.put_object(Bucket="upgraded", Key="key", Body=str(time.monotonic()))["ETag"]
+            for reader in clients:
+                assert reader.head_object(Bucket="upgraded", Key="key")["ETag"] == etag
+        return time.monotonic() - start < count * node_messages.INTERVAL / 3
+
+    for writer in clients:
+        wait_for(partial(is_prompt, writer), "writes that are faster than the regular reports")
 
 
 @pytest.mark.parametrize("uses_tls", [False, True], ids=["plain", "tls"])

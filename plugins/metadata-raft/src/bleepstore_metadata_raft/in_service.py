@@ -70,7 +70,7 @@ class Service:
         self.address = address
         self.disk = disk
         self.roster = roster
-        self._run = run
+        self.run = run
         self.earlier_runs: set[str] = set()
         """Earlier runs of this node, and maybe runs of other nodes."""
         self._earlier_run_beats = 0
@@ -354,7 +354,7 @@ class Service:
         return None
 
     def _new_note(self, kind: str, **facts: Any) -> Note:
-        return {"kind": kind, "node": self.me, "disk": self.disk, "run": self._run, **facts}
+        return {"kind": kind, "node": self.me, "disk": self.disk, "run": self.run, **facts}
 
 
 def log_change(note: Mapping[str, Any]) -> None:

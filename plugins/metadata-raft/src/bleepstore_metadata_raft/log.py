@@ -50,6 +50,8 @@ class Log(ABC):
     """Entries in the same order for all nodes, with indexes from 1. Each is stored on a majority of disks."""
 
     generation = Generation()
+    inbox = ""
+    """The address of this node for :meth:`send_to`. Empty if the log can only send to all nodes."""
 
     @abstractmethod
     async def start(self) -> None:
@@ -114,6 +116,10 @@ class Log(ABC):
     @abstractmethod
     async def send(self, message: bytes) -> None:
         """Send a message to all nodes. It may be lost."""
+
+    async def send_to(self, inbox: str, message: bytes) -> None:
+        """Send a message to the node with this :attr:`inbox`. It may be lost, or overtake other messages."""
+        raise NotImplementedError
 
     @abstractmethod
     def set_receiver(self, receive: Callable[[bytes], None]) -> None:

@@ -44,7 +44,7 @@ logger = logging.getLogger("bleepstore.cluster")
 
 
 class NatsConnection:
-    """A connection to one server at a time, with one subscription."""
+    """A connection to one server at a time, with its subscriptions."""
 
     def __init__(
         self,
@@ -54,12 +54,12 @@ class NatsConnection:
         password: str,
         tls: NatsTls | None = None,
         stream: str,
-        subject: str,
+        subjects: Sequence[str],
         receive: Callable[[Msg], None],
         server_names: Collection[str] = (),
     ) -> None:
         """``servers``: ``host:port``, the node's own first. ``stream``: the log; a server is usable if it
-        answers requests for this stream. ``receive`` gets the messages that others publish on ``subject``.
+        answers requests for this stream. ``receive`` gets the messages that others publish on ``subjects``.
         ``server_names``: if it is not empty, servers with other names are not used.
         """
         self._servers = servers
@@ -68,7 +68,7 @@ class NatsConnection:
         self._password = password
         self._tls = tls
         self._stream = stream
-        self._subject = subject
+        self._subjects = subjects
         self._receive = receive
         self._client: Client | None = None
         self.server = ""
@@ -199,7 +199,8 @@ class NatsConnection:
             await close(client)
             raise LogUnavailable(f"{server} keeps the log of another store")
         try:
-            await client.subscribe(self._subject, cb=receive)
+            for subject in self._subjects:
+                await client.subscribe(subject, cb=receive)
         except FAULTS as error:
             await close(client)
             raise LogUnavailable(repr(error)) from error

@@ -12,6 +12,7 @@ import hashlib
 import json
 import logging
 import math
+import secrets
 import string
 import time
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
@@ -37,6 +38,8 @@ SUBJECT = "bleepstore.log"
 MESSAGES = "bleepstore.messages"
 APPENDED = "bleepstore.appended"
 """Nodes publish the index and the name of each entry that they have appended on this subject."""
+INBOX = "bleepstore.inbox.{}"
+"""The subject for messages to one node. ALL does not match it, because ``*`` stands for one token."""
 NAME = "Nats-Msg-Id"
 """Header with the name of an entry. The log does not append a name twice."""
 TIMEOUT = 1.0
@@ -49,6 +52,8 @@ SILENCE = 0.5
 """Seconds without a message after which a follower checks for new entries."""
 RETRY_DELAY = 0.2
 """Seconds between two attempts to read the log."""
+INDEX_WAIT = 0.1
+"""Seconds for which a follower waits for a proposer to name the next entry, before it asks the leader."""
 OVERDUE = 3.0
 """Seconds after which an entry that the leader does not return counts as damaged."""
 GATHERING = 20.0
@@ -84,6 +89,7 @@ class NatsLog(Log):
         ``server_names``: see :class:`NatsConnection`.
         """
         self.generation = generation
+        self.inbox = INBOX.format(secrets.token_hex(8))
         self._server = server
         self._started = 0.0
         self._switching = asyncio.Lock()
@@ -103,7 +109,7 @@ class NatsLog(Log):
             password=password,
             tls=tls,
             stream=STREAM,
-            subject=ALL,
+            subjects=(ALL, self.inbox),
             receive=self._receive_any,
             server_names=server_names,
         )
@@ -111,6 +117,8 @@ class NatsLog(Log):
         self._last = 0
         """Index of the last known entry in the log."""
         self._sent = SentEntries()
+        self._appended = asyncio.Event()
+        """Set when the index of a proposed entry becomes known."""
         self._news = asyncio.Event()
 
     async def start(self) -> None:
@@ -162,12 +170,13 @@ class NatsLog(Log):
         return entries[0] if entries else None
 
     def _receive_any(self, message: Msg) -> None:
-        if message.subject == MESSAGES:
+        if message.subject in (MESSAGES, self.inbox):
             self._receive(message.data)
         elif message.subject == APPENDED:
             index, _, name = message.data.decode().partition(" ")
             self._sent.append(int(index), name)
             self.expect(int(index))
+            self._appended.set()
         elif message.headers is not None:
             self._sent.propose(message.headers.get(NAME, ""), message.data)
 
@@ -180,6 +189,10 @@ class NatsLog(Log):
             client = self._connection.client
             self._receive(message)  # the server does not return a message to its sender
             await client.publish(MESSAGES, message)
+
+    async def send_to(self, inbox: str, message: bytes) -> None:
+        with contextlib.suppress(*FAULTS, LogUnavailable):
+            await self._connection.client.publish(inbox, message)
 
     async def stop(self) -> None:
         watching, self._watching = self._watching, None
@@ -208,6 +221,7 @@ class NatsLog(Log):
             await self._connection.client.publish(APPENDED, f"{done.seq} {name}".encode())
             await asyncio.sleep(0)  # send it before this node applies the entry
         self.expect(done.seq)
+        self._appended.set()
 
     def expect(self, index: int) -> None:
         if index > self._last:
@@ -332,6 +346,8 @@ class NatsLog(Log):
                     await is_set_within(news, SILENCE) or not await self._any_server_has(after + 1)
                 ):
                     continue
+                if not missing and await self._arrives_soon(after + 1):
+                    continue
                 if entries := await self._read(after + 1):
                     missed_since = math.inf
                 elif self._last > after:
@@ -350,6 +366,24 @@ class NatsLog(Log):
                 missing = 2 * missing + 0.001
                 await asyncio.sleep(min(missing, RETRY_DELAY))
                 is_open = missing < SILENCE
+
+    async def _arrives_soon(self, index: int) -> bool:
+        """Wait a moment for a proposer to name the entry with this index. Returns whether one has.
+
+        Busy proposers publish their indexes out of order. If all nodes read each gap from the leader, they
+        would get half of the entries twice. Writes wait for the late proposer anyway, if it is in service.
+        """
+        is_small_gap = index <= self._last < index + BATCH
+        if not is_small_gap:
+            return False
+        deadline = time.monotonic() + INDEX_WAIT
+        while not self._sent.after(index - 1):
+            seconds = deadline - time.monotonic()
+            if seconds <= 0 or not self._sent.lacks_indexes:
+                return False
+            self._appended.clear()
+            await is_set_within(self._appended, seconds)
+        return True
 
     @property
     def _first_copies(self) -> int:

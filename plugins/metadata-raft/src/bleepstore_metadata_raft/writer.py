@@ -140,7 +140,7 @@ class LogWriter(CommandQueue):
         """Expected number of waiting commands once the clients that were just answered have written again."""
         self._tasks: list[asyncio.Task[None]] = []
         self.clocks = ClockCheck()
-        self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.news.set())
+        self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.report_to_all())
         self._messages = NodeMessages(replicated, self.service, self.clocks, self.check, self._answer_applied)
         self.holds = self._messages.holds
 
@@ -347,8 +347,9 @@ class LogWriter(CommandQueue):
     def process_applied(self, entries: Sequence[Applied]) -> None:
         for applied in entries:
             self._process(applied)
-            if applied.entry.writer != self._name:  # clients of another node wait for this one
-                self._messages.news.set()
+            # Clients of another node wait for this one. An entry with a note has no clients.
+            if applied.entry.writer != self._name and not applied.entry.note:
+                self._messages.report_to(applied.entry.writer)
         self._tick()
 
     def database_replaced(self) -> None:
