@@ -27,6 +27,8 @@ from servers import Server, remove
 
 SIZES = {"1 KB": 1024, "32 KB": 32 * 1024, "1 MB": 1024**2}
 ROWS = {f"{method} {name}": (method, size) for method in ("GET", "PUT") for name, size in SIZES.items()}
+TIME_FACTORS = {"PUT 1 MB": 3}
+"""These rows run longer. Otherwise each client of a large cluster would send only one request."""
 MAX_PUTS = 12_000
 """A run ends early after this number of PUTs, because each needs a presigned request for a new key."""
 
@@ -69,12 +71,12 @@ def measure_round(bench: Bench, server: Server, row: str, round_: int, keys: Seq
     """Return the processor milliseconds of each node for one request. Empty if a request has failed."""
     method, size = ROWS[row]
     nodes = server.nodes()
+    duration = bench.options.seconds * TIME_FACTORS.get(row, 1)
     node_seconds = []
 
     def send_and_count() -> Load:
         before = [cpu_seconds(node.pids) for node in nodes]
-        options = bench.options
-        load = send(server, method, keys, size, connections=options.clients, seconds=options.seconds)
+        load = send(server, method, keys, size, connections=bench.options.clients, seconds=duration)
         bench.settle()  # the last copies can be written after the reply
         for node, seconds in zip(nodes, before, strict=True):
             node_seconds.append(cpu_seconds(node.pids) - seconds)
@@ -142,7 +144,7 @@ def section(bench: Bench, name: str) -> str:
 
 def main() -> None:
     parser = arguments(__doc__)
-    parser.set_defaults(servers=["bleepstore:1", "cluster:3", "cluster:6", "minio:4"], rounds=3, seconds=2.0)
+    parser.set_defaults(servers=["bleepstore:1", "cluster:3", "cluster:6", "minio:4"], rounds=3, seconds=1.5)
     parser.add_argument(
         "--only", nargs="+", default=[""], help="only the rows that contain one of these texts"
     )
