@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from functools import partial
 from itertools import cycle, product
@@ -19,6 +20,8 @@ from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find
 from bleepstore.sqlite.schema import connect
 from bleepstore_backend_local.blobs.label_attribute import read_label
 from bleepstore_metadata_raft import node_messages
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.membership import Member, Membership
 
 from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic
@@ -183,9 +186,9 @@ def test_node_goes_back_to_0_6_while_its_peers_remember_its_offer_of_blake3(tmp_
             wait_for(lambda: are_whole(nodes), "nodes in service")
 
         restart({})
-        for s3, key in product((writer, reader), ("first", "second")):
+        for s3, key in ((writer, "first"), (reader, "second")):
             s3.put_object(Bucket="upgraded", Key=key, Body=body)
-        restart(code)
+        asyncio.run(transfer_with_outdated_offer(changing, body, go_back=lambda: restart(code)))
         assert runs_release(changing.process.pid, "8492c8f")
 
         writer.put_object(Bucket="upgraded", Key="third", Body=body)
@@ -196,6 +199,31 @@ def test_node_goes_back_to_0_6_while_its_peers_remember_its_offer_of_blake3(tmp_
             assert s3.get_object(Bucket="upgraded", Key=key)["Body"].read() == body
         client(changing, attempts=1).put_object(Bucket="upgraded", Key="fourth", Body=body)
         check_no_transfer_was_refused(nodes)
+
+
+async def transfer_with_outdated_offer(node: Node, body: bytes, *, go_back: Callable[[], None]) -> None:
+    """Act as two workers of a peer, whose first requests after ``go_back`` are a write and a read.
+
+    A peer's main process rarely has this case, because its background tasks contact the node first.
+    """
+    status = await asyncio.to_thread(node.status)
+    (id,) = (entry["id"] for entry in status["nodes"] if entry["address"] == node.address)
+    member = Member(id, node.address)
+    stored = next(name for name in node.files() if name.startswith("blobs/"))
+    writer, reader = (Client(Membership(Member("tests", "")), b"torture") for _ in range(2))
+    with closing(writer), closing(reader):
+        for worker in (writer, reader):
+            await worker.ask(member, "GET", "/room")
+            assert node.address in worker.blake3_addresses
+        await asyncio.to_thread(go_back)
+
+        with closing(await writer.call(member, "PUT", f"/blobs/{0:032x}", body=True)) as call:
+            await call.write(body)
+            await call.answer()
+        path = f"/blobs/{Path(stored).name}?size={len(body)}&start=0&length={len(body)}"
+        with closing(await reader.call(member, "GET", path)) as call:
+            await call.answer()
+            assert b"".join([piece async for piece in call]) == body
 
 
 def check_no_transfer_was_refused(nodes: list[Node]) -> None:
