@@ -153,9 +153,9 @@ async def test_count_that_is_always_outdated_is_trusted_in_the_end(cluster, fill
     schedule = rounds.schedules["a"]
     run_round = schedule.repair.round
 
-    async def outdated_round(counted):
+    async def outdated_round(counted, **options):
         schedule.recount()
-        await run_round(counted)
+        await run_round(counted, **options)
 
     monkeypatch.setattr(schedule.repair, "round", outdated_round)
     await wait_for_state(cluster["a"], "complete")
