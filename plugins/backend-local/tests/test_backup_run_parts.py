@@ -66,7 +66,7 @@ async def test_slow_blobs_delay_no_others_and_few_large_ones_are_sent_at_once(tm
 
     monkeypatch.setattr(sending, "send_blob", send_blob)
     with locked_record(tmp_path, "file:///target") as record:
-        sender = sending.Sending(SimpleNamespace(url="s3://bucket", written_bytes=0), record, None)
+        sender = sending.Sending(TargetFiles("s3://bucket", None, [b""]), record, None)
         assert await sender.find(blobs()) == sum(sizes)
         await asyncio.wait_for(sender.send(), 60)
         assert await sender.find(blobs()) == 0

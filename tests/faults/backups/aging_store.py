@@ -45,17 +45,24 @@ class AgingStore(SavedStore):
 
     def use_clock(self, monkeypatch: pytest.MonkeyPatch) -> None:
         write, listing, written = TargetFiles.write, TargetFiles.listing, dict[str, int]()
+        write_batch = TargetFiles.write_batch
 
         async def timed_write(files: TargetFiles, name: str, *values: Any, **more: Any) -> bool:
             if is_written := await write(files, name, *values, **more):
                 written[name] = self.now
             return is_written
 
+        async def timed_batch(files: TargetFiles, folder: str, contents: Any) -> Any:
+            names = await write_batch(files, folder, contents)
+            written.update({f"{folder}/{name}": self.now for name in names})
+            return names
+
         async def timed_listing(files: TargetFiles, bucket: str) -> AsyncIterator[Listed]:
             async for file in listing(files, bucket):
                 yield file._replace(modified=written.get(file.name, 0))
 
         monkeypatch.setattr(TargetFiles, "write", timed_write)
+        monkeypatch.setattr(TargetFiles, "write_batch", timed_batch)
         monkeypatch.setattr(TargetFiles, "listing", timed_listing)
         for module in (run, after_run):
             monkeypatch.setattr(module, "time_ns", lambda: (self.now + self.skew) * 1_000_000)

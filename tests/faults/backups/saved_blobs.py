@@ -15,6 +15,12 @@ def logged(self, name, *rest, **more):
         print(name, file=log)
     return read(self, name, *rest, **more)
 TargetFiles.read = logged
+read_batch = TargetFiles.read_batch
+def logged_batch(self, limits):
+    with open({log!r}, "a") as log:
+        print(*limits, file=log)
+    return read_batch(self, limits)
+TargetFiles.read_batch = logged_batch
 """
 
 

@@ -8,6 +8,7 @@ import pytest
 from bleepstore.problems import Problems
 from bleepstore.storage import AccessRefused, Unavailable
 from bleepstore_backend_files.backend import FilesBackend
+from bleepstore_backend_files.backup_target import FilesBackupTarget
 from bleepstore_backend_local.backup import blobs, read_retries
 
 from tests.faults.backups.saved_blobs import MORE, saved_file
@@ -26,15 +27,25 @@ class Reads:
 
     def __init__(self, monkeypatch):
         self.opened, self.refused, self.times, open_file = [], None, -1, FilesBackend.open
+        read_batch = FilesBackupTarget.read_batch
 
         async def open_or_fail(backend, blob, *span):
-            if self.refused is not None and self.refused in blob.name and self.times:
-                self.times -= 1
-                raise CAP
-            self.opened.append(blob.name)
+            self._note(blob.name)
             return await open_file(backend, blob, *span)
 
+        async def read_or_fail(backend, limits):
+            for name in limits:
+                self._note(name)
+            return await read_batch(backend, limits)
+
         monkeypatch.setattr(FilesBackend, "open", open_or_fail)
+        monkeypatch.setattr(FilesBackupTarget, "read_batch", read_or_fail)
+
+    def _note(self, name):
+        if self.refused is not None and self.refused in name and self.times:
+            self.times -= 1
+            raise CAP
+        self.opened.append(name)
 
 
 @pytest.fixture

@@ -30,7 +30,7 @@ The backend also guarantees the following, which ``bleepstore.testing.native_sto
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from bleepstore._values import HashableValue
@@ -267,4 +267,39 @@ class NativeBackend(StorageBackend, ABC):
 
         ``after`` continues a listing behind the object with this name. Headers and metadata may be missing
         in listings. A caller that needs them calls ``stat``.
+        """
+
+
+class BatchReads(ABC):
+    """An optional second base class for a target of backups, which speeds up restores. Since API 2.8."""
+
+    @abstractmethod
+    async def read_batch(self, limits: Mapping[str, int]) -> Mapping[str, bytes]:
+        """The content of small objects, by name. ``limits`` has the maximum size of each in bytes.
+
+        Leave out an object that is larger, missing or unreadable: the caller then uses ``stat`` and ``open``
+        for it. After a StorageFault it does so for all. The caller authenticates the bytes.
+        """
+
+
+class FolderTarget(ABC):
+    """An optional second base class for a target of backups that must sync folders. Since API 2.8.
+
+    A folder is a path below the target, such as ``blobs/7f``. The target itself is ``""``.
+    """
+
+    @abstractmethod
+    async def write_batch(self, folder: str, contents: Mapping[str, bytes]) -> Collection[str]:
+        """Create small files in one folder, and return the names of those that are durable now.
+
+        A file gets its name only after its bytes are durable, and never replaces another one. The caller
+        uses ``stage`` for each file that is left out. After a StorageFault, complete files may remain.
+        """
+
+    @abstractmethod
+    async def sync_names(self, folder: str) -> None:
+        """Sync a folder, its parents and the folders directly in it. A missing folder is not an error.
+
+        A killed process can leave files that a listing shows, but that a power cut would still remove. The
+        parent of the target is synced only for ``""``.
         """

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from bleepstore.storage import BackendFailed, StorageFault, Target, TokenMismatch, Unsupported
 from bleepstore.storage.cloud_backend import CloudBackend
-from bleepstore.storage.native import NativeStaged
+from bleepstore.storage.native import BatchReads, NativeStaged
 from botocore.exceptions import ClientError, SSLError
 
 from bleepstore_backend_aws.backend import AwsBackend
@@ -48,7 +48,7 @@ class AwsBackupFile(AwsBody):
             raise
 
 
-class AwsBackupTarget(AwsBackend):
+class AwsBackupTarget(AwsBackend, BatchReads):
     """The marker is the same as in other backends, so a copy of the target in a folder is also a target."""
 
     def __init__(self, section: AwsBackupSettings, *, is_cluster: bool) -> None:
@@ -122,6 +122,24 @@ class AwsBackupTarget(AwsBackend):
             await asyncio.shield(self._test)
         await self.confirm_encryption(target.encryption)
         return AwsBackupFile(self, name, target, size)
+
+    async def read_batch(self, limits: Mapping[str, int]) -> Mapping[str, bytes]:
+        """Each file takes one request, whereas ``stat`` and ``open`` take two."""
+        contents = {}
+        with contextlib.suppress(StorageFault):  # the ordinary read of that file reports it
+            for name, limit in limits.items():
+                content = await self.calls.run(name, self._read_small, name, limit)
+                if content is not None:
+                    contents[name] = content
+        return contents
+
+    def _read_small(self, name: str, limit: int) -> bytes | None:
+        response = self.upstream.client.get_object(**self.upstream.at(name))
+        with contextlib.closing(response["Body"]) as body:
+            size = response.get("ContentLength")
+            if size is None or size > limit:
+                return None
+            return bytes(body.read())
 
     def _test_precondition(self) -> None:
         """The refusal of a bucket lock passes, because the lock prevents the same overwrites."""

@@ -31,7 +31,7 @@ class AwsPlugin:
     """Stores objects in a bucket of Amazon S3, and wraps data keys with AWS KMS."""
 
     name = "aws"
-    requires_api = (2, 6)
+    requires_api = (2, 8)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:

@@ -18,11 +18,14 @@ def build(context: Context) -> StorageBackend:
         from bleepstore_backend_files.plain_target import PlainTarget
 
         return PlainTarget(context.section.path)
+    if not isinstance(context.section, FilesSettings):
+        from bleepstore_backend_files.backup_target import FilesBackupTarget
+
+        return FilesBackupTarget(context.section, context.directory)
     from bleepstore_backend_files.backend import FilesBackend
 
     backend = FilesBackend(context.section, context.directory)
-    if isinstance(context.section, FilesSettings):
-        context.shared[FilesBackend] = backend  # ``services.storage`` may be a plugin's wrapper around it
+    context.shared[FilesBackend] = backend  # ``services.storage`` may be a plugin's wrapper around it
     return backend
 
 
@@ -40,7 +43,7 @@ class FilesPlugin:
     """Serves the files of an ordinary folder."""
 
     name = "files"
-    requires_api = (2, 7)
+    requires_api = (2, 8)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:

@@ -297,7 +297,7 @@ class LocalPlugin:
     """Blobs on the local disk."""
 
     name = "local"
-    requires_api = (2, 6)
+    requires_api = (2, 8)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:

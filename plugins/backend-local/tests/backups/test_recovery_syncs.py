@@ -13,6 +13,7 @@ from bleepstore.settings import AuthSettings, Settings
 from bleepstore.sqlite.files.trial_mark import trial_file
 from bleepstore.sqlite.key_rows import KeyRow, put_key
 from bleepstore.sqlite.schema import open_writer
+from bleepstore.storage import disk_files
 from bleepstore_backend_local.backup.kept_states import remove_state
 from bleepstore_backend_local.backup.notes import NOTES
 from bleepstore_backend_local.backup.saved_keys import keys_of_backup, update_keys_of_state
@@ -134,12 +135,18 @@ def test_retrieved_file_is_synced_before_it_replaces_another(stopped, place, tmp
     assert path.read_bytes() == b"saved"
 
 
-def test_restored_key_file_is_durable(tmp_path, monkeypatch):
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_restored_key_file_is_durable(tmp_path, monkeypatch, is_resumed):
     path = tmp_path / "secrets/users.key"
     settings = Settings(auth=AuthSettings(key_file=path))
     monkeypatch.setattr(restored_keys, "saved_secret", lambda *_: b"secret\n")
     monkeypatch.setattr(restored_keys, "saved_root_keys", lambda _: b"")
     synced = SyncedFiles(monkeypatch, tmp_path)
+    if is_resumed:  # the first restore was killed before it synced the folder
+        with monkeypatch.context() as patch:
+            disk_files.make_folder(path.parent)
+            patch.setattr(disk_files, "sync_folder", lambda _: None)
+            disk_files.write_file(path, b"secret\n")
     restored_keys.KeyFiles(SimpleNamespace(number=1), tmp_path, settings).write()
     assert synced.read(path) == b"secret\n"
 
@@ -149,3 +156,13 @@ def test_mark_of_a_test_restore_is_durable(tmp_path, monkeypatch):
     synced = SyncedFiles(monkeypatch, tmp_path)
     begin_trial(database)
     assert synced.exists(trial_file(database))
+
+
+def test_restore_of_missing_files_syncs_the_file_of_a_killed_run(stopped, monkeypatch):
+    path = stopped.put_file("photo")
+    stopped.back_up()
+    (stopped.data / path).unlink()
+    synced = SyncedFiles(monkeypatch, stopped.data / path.parent)
+    (stopped.data / path).hardlink_to(stopped.folder / path)
+    stopped.command("restore", stopped.data, stopped.folder, "--missing")
+    assert synced.exists(stopped.data / path)

@@ -252,6 +252,7 @@ class Events:
 @contextlib.contextmanager
 def _around_writes(before: Any = None, after: Any = None) -> Iterator[None]:
     write = TargetFiles.write
+    write_batch = TargetFiles.write_batch
 
     async def changed(files: TargetFiles, name: str, *values: Any, **more: Any) -> bool:
         if before:
@@ -261,8 +262,17 @@ def _around_writes(before: Any = None, after: Any = None) -> Iterator[None]:
             after(files, name)
         return is_written
 
+    async def changed_batch(files: TargetFiles, folder: str, contents: Any) -> Any:
+        for name in contents if before else ():
+            before(files, f"{folder}/{name}")
+        written = await write_batch(files, folder, contents)
+        for name in written if after else ():
+            after(files, f"{folder}/{name}")
+        return written
+
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(TargetFiles, "write", changed)
+        patch.setattr(TargetFiles, "write_batch", changed_batch)
         yield
 
 

@@ -139,7 +139,12 @@ class WatchedStore(AgingStore):
     def test_restore(self, backup: Backup, *choice: object) -> None:
         """Raises BrokenPromise."""
         new, read, names = self.folder / "tested", TargetFiles.read, set[str]()
+        read_batch = TargetFiles.read_batch
         new.mkdir()
+
+        def noted_batch(files: TargetFiles, limits: Any) -> Any:
+            names.update(limits)
+            return read_batch(files, limits)
 
         def noted(files: TargetFiles, name: str, *more: Any) -> Any:
             names.add(name)
@@ -147,6 +152,7 @@ class WatchedStore(AgingStore):
 
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(TargetFiles, "read", noted)
+            patch.setattr(TargetFiles, "read_batch", noted_batch)
             words = ("restore", new / "data", self.url, *choice, "--config", self.configure(), "--json")
             output, errors = self.command(*words, status=None)
         reason = self.promises.reasons.get(backup.number, "it is listed")

@@ -22,6 +22,7 @@ from bleepstore.terminal import DONE, FOUND, Line, counted, format_bytes
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.folder import copy_file
 from bleepstore_backend_local.backup.read_retries import retried
+from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.blob_paths import invalid_name, is_blob_name
 from bleepstore_backend_local.blobs.file_removal import FileRemover
 from bleepstore_backend_local.blobs.format import trailer_size
@@ -45,6 +46,8 @@ class BlobCopy:
 
     _restores = False
     """Whether the source is a backup."""
+    _window = BATCH
+    """Number of blobs that are taken from the database at a time."""
 
     def __init__(
         self,
@@ -96,7 +99,7 @@ class BlobCopy:
     async def run(self) -> int:
         """Copy all blobs, print the objects with missing or damaged data, and return the exit code.
 
-        Raises OSError, MetadataUnavailable.
+        Raises OSError, StorageFault, MetadataUnavailable.
         """
         line, batch = Line(as_json=self._as_json), list[Blob]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -106,7 +109,7 @@ class BlobCopy:
                         self._faults[str(blob.name)] = fault
                         continue
                     batch.append(blob)
-                    if len(batch) == BATCH:
+                    if len(batch) == self._window:
                         await self._take(pool, batch)
                         batch.clear()
                 await self._take(pool, batch)
@@ -115,7 +118,7 @@ class BlobCopy:
                 if not inline.whole:
                     self._faults[inline.name] = "the inline bytes are not what was written"
                     self.faulty_inline.append(inline.name)
-        await asyncio.to_thread(self._sync)
+        await sync_blob_folders(self._target)
         await self._check_complete()
         if not self._faults:
             return DONE
@@ -128,10 +131,6 @@ class BlobCopy:
 
     async def _check_complete(self) -> None:
         """Raises CommandFailed if it is unknown whether the blobs that were not copied are lost."""
-
-    def _sync(self) -> None:
-        for number in ENDINGS:
-            sync_folder(Path(self._target.root, "blobs", f"{number:02x}"))
 
     async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
         # Copies of an object share a blob, and two threads would use the same temporary file for it.
@@ -232,6 +231,26 @@ class RestoringCopy(BlobCopy):
 
     def _is_lost(self, error: OSError) -> bool:
         return error.errno == errno.ENOENT and is_present(Path(self._source.root))  # it may be unmounted
+
+
+async def sync_blob_folders(store: LocalBackend) -> None:
+    """Sync the names of all blobs on all disks, including those that a killed command has left.
+
+    Raises StorageFault.
+    """
+
+    def sync(ending: int, disk: BlobFolder) -> None:
+        folder = Path(disk.root, "blobs", f"{ending:02x}")
+        if not disk.sparse or is_present(folder):
+            sync_folder(folder)
+
+    async def sync_on_each_disk(ending: int) -> None:
+        # Each folder has its own call, because a long call makes a further disk count as missing.
+        _, failures = await store.visit(partial(sync, ending), changes=True)
+        if failures:
+            raise failures[0]
+
+    await in_groups(sync_on_each_disk, ENDINGS)
 
 
 def fault_of_row(blob: Blob) -> str:

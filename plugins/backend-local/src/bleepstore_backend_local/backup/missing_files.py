@@ -37,7 +37,7 @@ from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, format_bytes, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.backup.blobs import BATCH, in_groups
+from bleepstore_backend_local.backup.blobs import BATCH, in_groups, sync_blob_folders
 from bleepstore_backend_local.backup.folder import OBJECTS, check_owner, id_of_objects, locked, store_id
 from bleepstore_backend_local.backup.missing_inline import (
     NO_INTACT_COPY,
@@ -185,6 +185,7 @@ async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -
             await files.run(damage.blobs, read_all=False)
             if read_all := options.verify or damage.is_incomplete:  # later, because it can take hours
                 await files.run(damage.blobs, read_all=True)
+        await sync_blob_folders(store)  # an interrupted run may have left a file whose name is not synced
         advice = [backups.advice] if backups.advice and files.lacking else []
         inline = InlineMending(services, database)
         try:

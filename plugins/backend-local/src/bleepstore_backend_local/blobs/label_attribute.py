@@ -27,7 +27,7 @@ def write_label(file: int, blob: str, label: bytes) -> None:
     _set(file, label + _checksum(blob, label))
 
 
-def read_label(path: Path, blob: str) -> bytes | None:
+def read_label(path: Path | str, blob: str) -> bytes | None:
     """The label of a blob's file; ``None`` if the file or its label is missing or damaged."""
     try:
         value = _get(path)
@@ -52,7 +52,7 @@ if hasattr(os, "setxattr"):
     def _set(file: int, value: bytes) -> None:
         os.setxattr(file, ATTRIBUTE, value)
 
-    def _get(path: Path) -> bytes:
+    def _get(path: Path | str) -> bytes:
         return os.getxattr(path, ATTRIBUTE)
 
 elif sys.platform in ("darwin", "linux"):
@@ -68,9 +68,11 @@ elif sys.platform in ("darwin", "linux"):
     def _set(file: int, value: bytes) -> None:
         _checked(_library.fsetxattr(file, ATTRIBUTE.encode(), value, ctypes.c_size_t(len(value)), 0, 0))
 
-    def _get(path: Path) -> bytes:
+    def _get(path: Path | str) -> bytes:
         room = ctypes.create_string_buffer(MAX_LABEL + _SUM)
-        size = _library.getxattr(bytes(path), ATTRIBUTE.encode(), room, ctypes.c_size_t(len(room)), 0, 0)
+        size = _library.getxattr(
+            os.fsencode(path), ATTRIBUTE.encode(), room, ctypes.c_size_t(len(room)), 0, 0
+        )
         return room.raw[: _checked(size)]
 
 else:
@@ -78,5 +80,5 @@ else:
     def _set(file: int, value: bytes) -> None:
         raise OSError("extended attributes are used only on Linux and macOS")
 
-    def _get(path: Path) -> bytes:
+    def _get(path: Path | str) -> bytes:
         raise OSError("extended attributes are used only on Linux and macOS")

@@ -77,6 +77,15 @@ class LocalReader(BlobReader):
         return reader
 
     @classmethod
+    def read_whole(cls, path: str, blob: Blob) -> bytes:
+        """Read and check a blob of at most :data:`PIECE` bytes, in a thread. Raises StorageFault."""
+        assert blob.size <= PIECE
+        reader = cls.open(path, blob, 0, None)
+        with faults(blob.name):
+            reader.release()
+        return reader._first
+
+    @classmethod
     def open_cached(cls, path: Path | str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
         """Open a blob on the event loop, without waiting for the disk.
 

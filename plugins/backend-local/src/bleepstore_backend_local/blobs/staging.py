@@ -168,7 +168,10 @@ class LocalStaged(StagedBlob):
             file_calls.rename(self._temporary, target := f"{folder}/{self.name}")
             self._path = target
             if durable:
-                sync_folder(folder)
+                self._sync_name(folder)
+
+    def _sync_name(self, folder: str) -> None:
+        sync_folder(folder)
 
     def _close(self) -> None:
         # Even if close(2) fails, the descriptor is closed, and another file may get its number.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from argparse import Namespace
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -14,8 +15,16 @@ from bleepstore.storage import ENDINGS, Blob, Damaged
 from bleepstore.terminal import CommandFailed, Line, counted, format_bar, format_bytes
 
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.backup.blobs import fault_of_row
+from bleepstore_backend_local.backup.blobs import AT_ONCE, fault_of_row, in_groups
 from bleepstore_backend_local.backup.folder import DATABASE, check_names
+from bleepstore_backend_local.backup.small_blobs import (
+    MAX_FILES,
+    WINDOW,
+    absent_blobs,
+    batches_of,
+    is_small,
+    write_small_blobs,
+)
 from bleepstore_backend_local.backup.spreading import SpreadingCopy
 from bleepstore_backend_local.backup.target.choosing import LISTING, chosen_point, undelete_advice
 from bleepstore_backend_local.backup.target.database_files import hashes_of, rebuild
@@ -23,6 +32,7 @@ from bleepstore_backend_local.backup.target.files import FILE_FAULTS, TargetFail
 from bleepstore_backend_local.backup.target.opening import opened_target
 from bleepstore_backend_local.backup.target.points import Point
 from bleepstore_backend_local.backup.target.saved_blobs import SavedBlobs
+from bleepstore_backend_local.blobs.format import trailer_size
 
 
 @contextlib.asynccontextmanager
@@ -95,6 +105,8 @@ class PointBlobs(SavedBlobs):
 class PointCopy(SpreadingCopy):
     """Copies the blobs of a point to a new store, with a progress bar."""
 
+    _window = WINDOW
+
     def __init__(self, database: Path, blobs: PointBlobs, target: LocalBackend, options: Namespace) -> None:
         # No blob is a suspect, because each file is authenticated while it is read.
         super().__init__(database, blobs, target, verify=options.verify, suspects=(), as_json=options.json)
@@ -111,6 +123,31 @@ class PointCopy(SpreadingCopy):
         await super()._take(pool, blobs)
         self._done += sum(blob.size for blob in blobs)
         self._received_before = self._saved.received
+
+    async def _bring_all(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> list[int]:
+        if not self._saved.reads_batches:
+            return await super()._bring_all(pool, blobs)
+        by_folder = sorted(blobs, key=lambda blob: blob.name[-2:])
+        max_files = min(MAX_FILES, math.ceil(len(blobs) / AT_ONCE))  # a few files also use all workers
+        copied: dict[str, int] = {}
+        for sizes in await in_groups(self._bring_batch, [*batches_of(by_folder, max_files)]):
+            copied |= sizes
+        return [copied[blob.name] for blob in blobs]
+
+    async def _bring_batch(self, blobs: Sequence[Blob]) -> dict[str, int]:
+        """The number of bytes that were copied for each blob, by name."""
+        written: Sequence[str] = ()
+        if is_small(blobs[0]):
+            absent = await absent_blobs(self._target, blobs)
+            written = await write_small_blobs(self._target, await self._saved.read_batch(absent))
+        copied = {}
+        for blob in blobs:
+            if blob.name in written:
+                copied[blob.name] = blob.size + trailer_size(blob.size)
+                self._saved.received += blob.size
+            else:
+                copied[blob.name] = await self._spread(blob)
+        return copied
 
     def _progress(self) -> str:
         done = min(self._done + self._saved.received - self._received_before, self._total)

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import secrets
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Collection,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from typing import NamedTuple
 
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK
@@ -20,10 +28,17 @@ from bleepstore.storage import (
     Target,
     TokenMismatch,
 )
-from bleepstore.storage.native import NativeBackend
+from bleepstore.storage.native import BatchReads, FolderTarget, NativeBackend
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backup.target.sealing import HEADER, Unsealing, fingerprint, sealed, sealed_size
+from bleepstore_backend_local.backup.target.sealing import (
+    HEADER,
+    Unsealing,
+    fingerprint,
+    sealed,
+    sealed_size,
+    sealed_whole,
+)
 
 BLOBS, BASES, POINTS = "blobs", "bases", "points"
 OWNER = "owner/store"
@@ -50,8 +65,12 @@ class Listed(NamedTuple):
     """Milliseconds since 1970."""
 
 
+def folder_of_blob(blob: str) -> str:
+    return f"{BLOBS}/{blob[-2:]}"
+
+
 def blob_file(blob: str) -> str:
-    return f"{BLOBS}/{blob[-2:]}/{blob}"
+    return f"{folder_of_blob(blob)}/{blob}"
 
 
 class TargetFiles:
@@ -98,10 +117,7 @@ class TargetFiles:
         """
         bucket, _, key = name.partition("/")
         place, stored, header = Target(bucket=bucket, key=key), sealed_size(size), b""
-        if not self._has_written:
-            self._has_written = True
-            with contextlib.suppress(StorageFault):  # it removes the unfinished writes of killed runs
-                await self.backend.abandoned()
+        await self._prepare_writes()
         with self.failures():
             staged = await self.backend.stage(secrets.token_hex(16), size=stored, target=place)
         try:
@@ -117,6 +133,7 @@ class TargetFiles:
                 except TokenMismatch:
                     if not await self._begins_with(name, header):
                         await staged.discard()
+                        await self.sync_names(name.rpartition("/")[0])  # the caller may rely on that file
                         return False
         except BaseException:
             await staged.discard()
@@ -124,6 +141,34 @@ class TargetFiles:
         await staged.settle()
         self.sent_bytes += stored
         return True
+
+    async def _prepare_writes(self) -> None:
+        if not self._has_written:
+            self._has_written = True
+            with contextlib.suppress(StorageFault):  # it removes the unfinished writes of killed runs
+                await self.backend.abandoned()
+
+    @property
+    def writes_batches(self) -> bool:
+        return isinstance(self.backend, FolderTarget)
+
+    async def write_batch(self, folder: str, contents: Mapping[str, bytes]) -> Collection[str]:
+        """Write small files into one folder. Returns their names there. Use :meth:`write` for the rest."""
+        assert isinstance(self.backend, FolderTarget)
+        await self._prepare_writes()
+        stored = {name: sealed_whole(self.key, f"{folder}/{name}", plain) for name, plain in contents.items()}
+        with self.failures():
+            written = await self.backend.write_batch(folder, stored)
+        size = sum(len(stored[name]) for name in written)
+        self.written_bytes += size
+        self.sent_bytes += size
+        return written
+
+    async def sync_names(self, folder: str = "") -> None:
+        """Make the files durable that a killed run has left in a folder, or one level below it."""
+        if isinstance(self.backend, FolderTarget):
+            with self.failures():
+                await self.backend.sync_names(folder)
 
     async def _begins_with(self, name: str, header: bytes) -> bool:
         """If a response is lost, the retry finds the first attempt's file. Its random salt identifies it."""
@@ -145,6 +190,31 @@ class TargetFiles:
         async with contextlib.aclosing(self._stored(name)) as stored:
             async for piece in (unsealing or self.unsealing(name)).plain(stored):
                 yield piece
+
+    @property
+    def reads_batches(self) -> bool:
+        return isinstance(self.backend, BatchReads)
+
+    async def read_batch(self, limits: Mapping[str, int]) -> dict[str, bytes]:
+        """The plain bytes of small files, by name. ``limits`` has the maximum plain size of each.
+
+        Files with any fault are left out. Use :meth:`read` for them, which tries again and names the fault.
+        """
+        assert isinstance(self.backend, BatchReads)
+        self.steps += 1
+        try:
+            names = {self._name_of(name): name for name in limits}
+            stored_limits = {stored_name: sealed_size(limits[name]) for stored_name, name in names.items()}
+            stored = await self.backend.read_batch(stored_limits)
+        except StorageFault:
+            return {}
+        contents = {}
+        for stored_name, content in stored.items():
+            name = names[stored_name]
+            self.received_bytes += len(content)
+            with contextlib.suppress(Damaged):
+                contents[name] = self.unsealing(name).plain_whole(content)
+        return contents
 
     async def read_from(self, name: str, block: int) -> AsyncGenerator[bytes]:
         """Read like :meth:`read`, but start at the beginning of a block."""

@@ -21,7 +21,7 @@ from bleepstore.objects.encryption.root_keys import (
 from bleepstore.settings import Settings
 from bleepstore.sqlite.key_rows import KeyRow
 from bleepstore.sqlite.stored_keys import users_key_file
-from bleepstore.storage.disk_files import make_folder, write_file
+from bleepstore.storage.disk_files import make_folder, sync_folder, write_file
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.target.key_files import (
@@ -118,6 +118,8 @@ class KeyFiles:
             except OSError as error:
                 obstacles.append(f"{path}: {error.strerror}")
                 continue
+            if not is_new and os.access(path.parent, os.R_OK | os.W_OK):
+                sync_folder(path.parent)  # a killed restore may have left the file
             self.paths[name] = path.absolute()
             reasons = f" ({'; '.join(obstacles)})" if obstacles else ""
             verb = "restored to" if is_new else "already in"

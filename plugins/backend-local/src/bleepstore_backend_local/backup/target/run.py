@@ -91,6 +91,7 @@ class Run:
         await claim(files, record, found, own, had_points=had_points, is_node=is_node, take_over=take_over)
         await source.catch_up()
         await check_other_server(files, OWNER, source.database)
+        await files.sync_names()  # a killed run may have left the owner or the newest point
         await self._choose_number()
         await self._note_idle_commands()
         point = await self._unchanged_point(source.database)

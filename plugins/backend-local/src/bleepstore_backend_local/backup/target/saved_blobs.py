@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from weakref import WeakValueDictionary
 
 from bleepstore.metadata.encryption import BLOCK
 from bleepstore.storage import (
+    MAX_LABEL,
     Blob,
     BlobReader,
     Capabilities,
@@ -19,12 +20,14 @@ from bleepstore.storage import (
     Target,
 )
 
+from bleepstore_backend_local.backup.small_blobs import WholeBlob, read_small_blobs
 from bleepstore_backend_local.backup.target.files import (
     BLOBS,
     FILE_FAULTS,
     FileStream,
     TargetFiles,
     blob_file,
+    folder_of_blob,
 )
 from bleepstore_backend_local.backup.target.sealing import sealed_size
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
@@ -38,7 +41,7 @@ async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, r
     reader = await source.open(blob)
 
     async def pieces() -> AsyncIterator[bytes]:
-        yield len(label).to_bytes(2) + label
+        yield _label_field(label)
         async for piece in reader:
             yield piece
 
@@ -50,8 +53,30 @@ async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, r
     return sealed_size(size)
 
 
+async def send_batch(files: TargetFiles, source: StorageBackend, blobs: Sequence[Blob]) -> dict[str, int]:
+    """Send small blobs of one folder. Returns the stored sizes by name. Use :func:`send_blob` for the rest.
+
+    Raises TargetFailed.
+    """
+    contents = {
+        blob.name: _label_field(blob.label or b"") + blob.data
+        for blob in await read_small_blobs(source, blobs)
+    }
+    if not contents:
+        return {}
+    written = await files.write_batch(folder_of_blob(blobs[0].name), contents)
+    return {name: sealed_size(len(contents[name])) for name in written}
+
+
+def _label_field(label: bytes) -> bytes:
+    return len(label).to_bytes(2) + label
+
+
 async def listed_blobs(files: TargetFiles) -> AsyncIterator[list[tuple[bytes, int, int]]]:
-    """The name, stored size and time of each blob at a target, in batches. Raises TargetFailed."""
+    """The name, stored size and time of each blob at a target, in batches. Raises TargetFailed.
+
+    A listed blob counts as sent, although a killed run may not have synced its name. So this syncs them.
+    """
     rows = []
     async for file in files.listing(BLOBS):
         if is_blob_name(name := file.name[-32:]) and file.name == blob_file(name):
@@ -59,6 +84,7 @@ async def listed_blobs(files: TargetFiles) -> AsyncIterator[list[tuple[bytes, in
         if len(rows) == 10_000:
             yield rows
             rows = []
+    await files.sync_names(BLOBS)
     yield rows
 
 
@@ -114,6 +140,22 @@ class SavedBlobs(StorageBackend):
         reader.skipped = skipped
         self._readers[blob.name] = reader
         return reader
+
+    @property
+    def reads_batches(self) -> bool:
+        return self._files.reads_batches
+
+    async def read_batch(self, blobs: Sequence[Blob]) -> list[WholeBlob]:
+        """Read small blobs. Those with any fault are left out, and :meth:`open` names it."""
+        by_file = {blob_file(blob.name): blob for blob in blobs}
+        limits = {file: 2 + MAX_LABEL + blob.size for file, blob in by_file.items()}
+        intact = []
+        for file, content in (await self._files.read_batch(limits)).items():
+            blob = by_file[file]
+            start = 2 + int.from_bytes(content[:2])
+            if len(content) == start + blob.size:
+                intact.append(WholeBlob(blob.name, content[2:start] or None, memoryview(content)[start:]))
+        return intact
 
     def _read(self, name: str, block: int = 0) -> AsyncGenerator[bytes]:
         return self._files.read_from(name, block) if block else self._files.read(name)

@@ -14,6 +14,7 @@ import hashlib
 import hmac
 import os
 from collections.abc import AsyncIterable, AsyncIterator, Sequence
+from functools import lru_cache
 
 from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK, BlobCipher, primitives, split
@@ -32,6 +33,7 @@ class LaterFormat(Damaged):
     """A later release has written the file, or its first bytes were changed."""
 
 
+@lru_cache(maxsize=16)  # each file needs it
 def fingerprint(key: bytes) -> bytes:
     return hmac.digest(key, b"bleepstore backup key", hashlib.sha256)[:_FINGERPRINT]
 
@@ -46,11 +48,23 @@ def _cipher(key: bytes, salt: bytes, name: str) -> BlobCipher:
     return BlobCipher(primitives().aes_gcm(derived), name)
 
 
+def _new_file(key: bytes, name: str) -> tuple[bytes, BlobCipher]:
+    """The header and the cipher of a file with a new salt."""
+    salt = os.urandom(_SALT)
+    return MAGIC + bytes([FORMAT]) + fingerprint(key) + salt, _cipher(key, salt, name)
+
+
+def sealed_whole(key: bytes, name: str, content: bytes) -> bytes:
+    """The bytes of a small file."""
+    header, cipher = _new_file(key, name)
+    return header + cipher.encrypt_all(content)
+
+
 async def sealed(key: bytes, name: str, pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
     """The bytes of a file, in pieces."""
-    salt = os.urandom(_SALT)
-    cipher, count, rest = _cipher(key, salt, name), 0, b""
-    header = MAGIC + bytes([FORMAT]) + fingerprint(key) + salt
+    header, cipher = _new_file(key, name)
+    count = 0
+    rest = b""
     async for piece in pieces:
         rest += piece
         if len(rest) > BLOCK:
@@ -86,6 +100,13 @@ class Unsealing:
         if cipher is None:
             raise Damaged(f"{self._name} is cut short")
         yield self._decrypt(cipher, [rest], count, ends=True)
+
+    def plain_whole(self, stored: bytes) -> bytes:
+        """Decrypt a small file, with the checks of :meth:`plain`. Raises Damaged."""
+        if len(stored) <= HEADER:
+            raise Damaged(f"{self._name} is cut short")
+        cipher = self._read_header(stored)
+        return self._decrypt(cipher, split(memoryview(stored)[HEADER:], STORED_BLOCK), 0, ends=True)
 
     def _decrypt(
         self, cipher: BlobCipher, blocks: Sequence[bytes | bytearray | memoryview], first: int, *, ends: bool

@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 import errno
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator, Sequence
+from itertools import islice
 
 from bleepstore.storage import BackendFailed, Blob, BlobMissing, Damaged, OutOfSpace, StorageBackend
 from bleepstore.storage.folder_urls import folder_of
@@ -14,9 +15,10 @@ from bleepstore.terminal import counted, format_bar, format_bytes
 
 from bleepstore_backend_local.backup.blobs import AT_ONCE, BATCH, fault_of_row
 from bleepstore_backend_local.backup.notes import MAX_DAMAGED
-from bleepstore_backend_local.backup.target.files import TargetFiles
+from bleepstore_backend_local.backup.small_blobs import WINDOW, batches_of, is_small
+from bleepstore_backend_local.backup.target.files import TargetFiles, folder_of_blob
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, Names
-from bleepstore_backend_local.backup.target.saved_blobs import listed_blobs, send_blob
+from bleepstore_backend_local.backup.target.saved_blobs import listed_blobs, send_batch, send_blob
 from bleepstore_backend_local.disks.database_room import file_system_of, kept_for_database
 
 LARGE, LARGE_AT_ONCE = 4 * 1024 * 1024, 3
@@ -87,12 +89,13 @@ class Sending:
 
     async def send(self) -> None:
         """Send what :meth:`find` has noted. The first error ends all writes."""
-        blobs = (Blob(name=name.hex(), size=size) for name, size in self._record.unsent)
+        batches = self._batches()
 
         async def work() -> None:
-            for blob in blobs:
-                async with self._large if blob.size > LARGE else contextlib.nullcontext():
-                    await self._send(blob)
+            for batch in batches:
+                for blob in await self._send_together(batch):
+                    async with self._large if blob.size > LARGE else contextlib.nullcontext():
+                        await self._send(blob)
 
         workers = [asyncio.create_task(work(), name="sending") for _ in range(AT_ONCE)]
         try:
@@ -102,6 +105,34 @@ class Sending:
                 worker.cancel()
             await asyncio.gather(*workers, return_exceptions=True)
         self._record_sent()
+
+    def _batches(self) -> Iterator[Sequence[Blob]]:
+        blobs = (Blob(name=name.hex(), size=size) for name, size in self._record.unsent)
+        if not self._files.writes_batches:
+            yield from ([blob] for blob in blobs)
+            return
+        while window := [*islice(blobs, WINDOW)]:
+            by_folder: dict[str, list[Blob]] = {}
+            for blob in window:
+                by_folder.setdefault(folder_of_blob(blob.name), []).append(blob)
+            for in_folder in by_folder.values():
+                yield from batches_of(in_folder)
+
+    async def _send_together(self, blobs: Sequence[Blob]) -> Sequence[Blob]:
+        """Returns the blobs that must still be sent one by one."""
+        if not (self._files.writes_batches and is_small(blobs[0])):
+            return blobs
+        size = sum(blob.size for blob in blobs)
+        self._unfinished += size
+        try:
+            self._check_room()
+            stored_sizes = await send_batch(self._files, self._source, blobs)
+        finally:
+            self._unfinished -= size
+        for blob in blobs:
+            if blob.name in stored_sizes:
+                self._note_sent(blob, stored_sizes[blob.name])
+        return [blob for blob in blobs if blob.name not in stored_sizes]
 
     async def _send(self, blob: Blob) -> None:
         self._unfinished += blob.size
@@ -115,13 +146,16 @@ class Sending:
                 raise
             self._note_fault(blob.name, str(fault))
         else:
-            self.blobs += 1
-            self._note_sample(blob, size)
-            self._unrecorded.append(bytes.fromhex(blob.name))
-            if len(self._unrecorded) == BATCH:
-                self._record_sent()
+            self._note_sent(blob, size)
         finally:
             self._unfinished -= blob.size
+
+    def _note_sent(self, blob: Blob, size: int) -> None:
+        self.blobs += 1
+        self._note_sample(blob, size)
+        self._unrecorded.append(bytes.fromhex(blob.name))
+        if len(self._unrecorded) == BATCH:
+            self._record_sent()
 
     def _note_sample(self, blob: Blob, size: int) -> None:
         sample = self._sample

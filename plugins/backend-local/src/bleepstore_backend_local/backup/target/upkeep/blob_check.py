@@ -10,6 +10,7 @@ from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, Blob, StorageFault
 
 from bleepstore_backend_local.backup.blobs import AT_ONCE, BATCH, fault_of_row, in_groups
+from bleepstore_backend_local.backup.small_blobs import read_labels
 from bleepstore_backend_local.backup.target.files import TargetFiles, blob_file
 from bleepstore_backend_local.backup.target.saved_blobs import listed_blobs, send_blob
 from bleepstore_backend_local.backup.target.sealing import sealed_size
@@ -115,17 +116,21 @@ class BlobCheck:
         tables.run(_CHOOSE)
         if self._store and tables.value("SELECT 1 FROM listed WHERE name NOT IN (SELECT name FROM sizes)"):
             async for blobs in stored_blobs(self._database, lambda name: tables.value(_NEW_SIZE, name)):
-                odd = filter(None, await in_groups(self._name_if_odd, blobs))
+                odd = await self._odd_names(blobs)
                 tables.run_for_each("INSERT OR IGNORE INTO chosen VALUES (?)", zip(odd))
         tables.run("DELETE FROM chosen WHERE name NOT IN needed OR name NOT IN (SELECT name FROM listed)")
 
-    async def _name_if_odd(self, blob: Blob) -> bytes | None:
-        """The name of a blob, unless its file has the size that it would get now."""
+    async def _odd_names(self, blobs: Sequence[Blob]) -> list[bytes]:
+        """The names of the blobs whose files do not have the size that they would get now."""
         assert self._store is not None
-        name, label = bytes.fromhex(blob.name), await self._store.read_label(blob.name) or b""
-        return (
-            None if self._tables.value(_NEW_SIZE, name) == sealed_size(2 + len(label) + blob.size) else name
-        )
+        labels = await read_labels(self._store, [blob.name for blob in blobs])
+        odd = []
+        for blob in blobs:
+            name = bytes.fromhex(blob.name)
+            expected = sealed_size(2 + len(labels.get(blob.name, b"")) + blob.size)
+            if self._tables.value(_NEW_SIZE, name) != expected:
+                odd.append(name)
+        return odd
 
     async def _read_due(self, deadline: float) -> None:
         """Each step is recorded, so the next check continues after the deadline or a kill."""
