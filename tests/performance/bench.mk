@@ -33,6 +33,7 @@ BENCH_large = --megabytes 200
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 BENCH_disks = --megabytes 768 --clients 16
 BENCH_backups = --stores 20000:200 2000:20000 --runs 3
+BENCH_restores = --stores 1000:100000
 BENCH_snapshots = --small 200 --large 20000 --forks 3
 BENCH_folders = --files 10000 --large 64 --changes 1
 endif
@@ -42,9 +43,9 @@ $(BENCH_PEERS)/.installed: $(BENCH)/peers.yaml
 	@touch $@
 
 # The server that is measured, on an interpreter as most people have it: built with optimisations.
-$(BENCH_ENVIRONMENT)/.installed: $(BENCH)/requirements.txt $(PROJECTS) plugins/metadata-raft/pyproject.toml | $(OPTIMISED)/.installed $(BIN)/uv
+$(BENCH_ENVIRONMENT)/.installed: $(BENCH)/requirements.txt $(PROJECTS) plugins/metadata-raft/pyproject.toml plugins/backend-aws/pyproject.toml | $(OPTIMISED)/.installed $(BIN)/uv
 	$(OPTIMISED)/bin/python -m venv --clear --without-pip $(@D)
-	$(call install,$(BENCH_PYTHON),-c constraints.txt -r $< -e ./core $(DEFAULT_PLUGINS:%=-e ./%) -e ./plugins/metadata-raft)
+	$(call install,$(BENCH_PYTHON),-c constraints.txt -r $< -e ./core $(DEFAULT_PLUGINS:%=-e ./%) -e ./plugins/metadata-raft -e ./plugins/backend-aws)
 	@touch $@
 
 # With optimization, unlike the same program among the clients, because it shares the processors with the server.
@@ -52,7 +53,7 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: instructions bench bench-large bench-scale bench-cluster bench-folders bench-backups bench-snapshots bench-peers sdk-load
+.PHONY: instructions bench bench-large bench-scale bench-cluster bench-folders bench-backups bench-restores bench-snapshots bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/minio/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
@@ -84,6 +85,9 @@ bench-folders: $(BENCH_ENVIRONMENT)/.installed system-tools $(BENCH_PEERS)/.inst
 bench-backups: $(BENCH_ENVIRONMENT)/.installed
 	$(BENCH_PYTHON) $(BENCH)/bench_backups.py $(BENCH_OPTIONS) $(BENCH_backups)
 	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
+
+bench-restores: $(BENCH_ENVIRONMENT)/.installed $(CLIENTS)/programs/.installed
+	$(BENCH_PYTHON) $(BENCH)/restores.py $(BENCH_restores)
 
 bench-snapshots: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_snapshots.py $(BENCH_OPTIONS) $(BENCH_snapshots)

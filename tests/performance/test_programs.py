@@ -164,7 +164,10 @@ def test_inventory_benchmark_finds_the_report_equal_to_a_listing() -> None:
 
 def test_restore_benchmark_times_small_objects_and_files() -> None:
     result = output_of("restores.py", "--stores", "100:200", "3:100000")
-    assert [store for store, times in result.items() if times["restore_s"] > 0] == ["100:200", "3:100000"]
+    for store in ("100:200", "3:100000"):
+        for target in ("file", "s3"):
+            assert result[store][target]["restore_s"] > 0
+            assert result[store][target]["restic_restore_s"] > 0
 
 
 def test_notification_benchmark_reports_costs_and_delays() -> None:
