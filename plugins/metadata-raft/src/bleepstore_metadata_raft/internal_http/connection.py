@@ -206,7 +206,12 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
         unsent = self._unsent
         self._unsent = []
         self._unsent_size = 0
-        if unsent and not self.transport.is_closing():  # uvloop would raise RuntimeError
+        if not unsent or self.transport.is_closing():  # uvloop would raise RuntimeError
+            return
+        if isinstance(self._loop, asyncio.BaseEventLoop):
+            # Without uvloop, ``writelines`` ignores flow control in some releases of Python, such as 3.13.0.
+            self.transport.write(b"".join(unsent))
+        else:
             self.transport.writelines(unsent)
 
     # --- callbacks of asyncio ---------------------------------------------------------------------------
