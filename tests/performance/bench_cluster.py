@@ -33,16 +33,10 @@ MAX_PUTS = 12_000
 """A run ends early after this number of PUTs, because each needs a presigned request for a new key."""
 
 
-def send(
-    server: Server,
-    method: str,
-    keys: Sequence[str],
-    size: int,
-    *,
-    connections: int,
-    seconds: float,
-) -> Load:
-    """Send requests to all nodes. Each key is written once by one node, or read repeatedly by all nodes."""
+def prepare(
+    server: Server, method: str, keys: Sequence[str], size: int, connections: int
+) -> list[clients.Share]:
+    """The requests for each node. A key is written by one node, or read by all nodes."""
     nodes = server.nodes()
     shares = []
     for number, node in enumerate(nodes):
@@ -55,13 +49,14 @@ def send(
         signer = replace(server.presigner(), url=node.url)
         requests = [clients.Sent(signer.request(method, f"{BUCKET}/{key}"), body) for key in node_keys]
         shares.append(clients.Share(node.url, requests, connections))
-    return clients.run_shares(shares, seconds=seconds, once=method == "PUT")
+    return shares
 
 
 def fill(bench: Bench, server: Server, size: int) -> list[str]:
     """Upload the objects that GETs read, and return their keys. This also opens connections between nodes."""
     keys = [f"read/{size}/{number}" for number in range(bench.options.objects)]
-    load = send(server, "PUT", keys, size, connections=bench.options.clients, seconds=600)
+    shares = prepare(server, "PUT", keys, size, bench.options.clients)
+    load = clients.run_shares(shares, seconds=600, once=True)
     if load.requests != len(keys):
         raise SystemExit(f"{server.name} stored only {load.requests} of {len(keys)} objects: {load.told}")
     return keys
@@ -72,11 +67,12 @@ def measure_round(bench: Bench, server: Server, row: str, round_: int, keys: Seq
     method, size = ROWS[row]
     nodes = server.nodes()
     duration = bench.options.seconds * TIME_FACTORS.get(row, 1)
+    shares = prepare(server, method, keys, size, bench.options.clients)
     node_seconds = []
 
     def send_and_count() -> Load:
         before = [cpu_seconds(node.pids) for node in nodes]
-        load = send(server, method, keys, size, connections=bench.options.clients, seconds=duration)
+        load = clients.run_shares(shares, seconds=duration, once=method == "PUT")
         bench.settle()  # the last copies can be written after the reply
         for node, seconds in zip(nodes, before, strict=True):
             node_seconds.append(cpu_seconds(node.pids) - seconds)
