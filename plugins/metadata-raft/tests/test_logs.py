@@ -5,7 +5,6 @@ import contextlib
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock
 
 import pytest
 from bleepstore_metadata_raft import nats_log, postgres_log
@@ -217,27 +216,6 @@ async def test_message_to_an_inbox_reaches_only_its_node(clients: list[Log]) -> 
     await one.send(b"for all")
     await async_wait_for(lambda: {b"for two", b"for all"} <= set(heard))
     assert len(heard) == 2
-
-
-@pytest.mark.parametrize("server", [Nats], indirect=True)
-@pytest.mark.parametrize("proposer", ["late", "dead"])
-async def test_gap_is_read_from_the_leader_only_if_its_proposer_stays_silent(
-    clients: list[Any], monkeypatch: pytest.MonkeyPatch, proposer: str
-) -> None:
-    one, two = clients
-    monkeypatch.setattr(nats_log, "SILENCE", PATIENCE)
-    monkeypatch.setattr(nats_log, "INDEX_WAIT", 2 * PATIENCE if proposer == "late" else 0.01)
-    two._read = AsyncMock(wraps=two._read)
-    two._arrives_soon = AsyncMock(wraps=two._arrives_soon)
-    await one._jetstream().publish(nats_log.SUBJECT, b"1", headers={nats_log.NAME: "first"})
-    await async_wait_for(lambda: two._sent.lacks_indexes)
-    reading = asyncio.create_task(read(two, 0, 2))
-    await async_wait_for(lambda: two._arrives_soon.called)
-    await one.propose("second", b"2")
-    if proposer == "late":
-        await one._connection.client.publish(nats_log.APPENDED, b"1 first")
-    assert await reading == [(1, b"1"), (2, b"2")]
-    assert two._read.called == (proposer == "dead")
 
 
 async def test_no_answered_entry_is_lost_when_the_server_is_killed(

@@ -52,8 +52,6 @@ SILENCE = 0.5
 """Seconds without a message after which a follower checks for new entries."""
 RETRY_DELAY = 0.2
 """Seconds between two attempts to read the log."""
-INDEX_WAIT = 0.1
-"""Seconds for which a follower waits for a proposer to name the next entry, before it asks the leader."""
 OVERDUE = 3.0
 """Seconds after which an entry that the leader does not return counts as damaged."""
 GATHERING = 20.0
@@ -117,8 +115,6 @@ class NatsLog(Log):
         self._last = 0
         """Index of the last known entry in the log."""
         self._sent = SentEntries()
-        self._appended = asyncio.Event()
-        """Set when the index of a proposed entry becomes known."""
         self._news = asyncio.Event()
 
     async def start(self) -> None:
@@ -176,7 +172,6 @@ class NatsLog(Log):
             index, _, name = message.data.decode().partition(" ")
             self._sent.append(int(index), name)
             self.expect(int(index))
-            self._appended.set()
         elif message.headers is not None:
             self._sent.propose(message.headers.get(NAME, ""), message.data)
 
@@ -221,7 +216,6 @@ class NatsLog(Log):
             await self._connection.client.publish(APPENDED, f"{done.seq} {name}".encode())
             await asyncio.sleep(0)  # send it before this node applies the entry
         self.expect(done.seq)
-        self._appended.set()
 
     def expect(self, index: int) -> None:
         if index > self._last:
@@ -346,8 +340,6 @@ class NatsLog(Log):
                     await is_set_within(news, SILENCE) or not await self._any_server_has(after + 1)
                 ):
                     continue
-                if not missing and await self._arrives_soon(after + 1):
-                    continue
                 if entries := await self._read(after + 1):
                     missed_since = math.inf
                 elif self._last > after:
@@ -366,24 +358,6 @@ class NatsLog(Log):
                 missing = 2 * missing + 0.001
                 await asyncio.sleep(min(missing, RETRY_DELAY))
                 is_open = missing < SILENCE
-
-    async def _arrives_soon(self, index: int) -> bool:
-        """Wait a moment for a proposer to name the entry with this index. Returns whether one has.
-
-        Busy proposers publish their indexes out of order. If all nodes read each gap from the leader, they
-        would get half of the entries twice. Writes wait for the late proposer anyway, if it is in service.
-        """
-        is_small_gap = index <= self._last < index + BATCH
-        if not is_small_gap:
-            return False
-        deadline = time.monotonic() + INDEX_WAIT
-        while not self._sent.after(index - 1):
-            seconds = deadline - time.monotonic()
-            if seconds <= 0 or not self._sent.lacks_indexes:
-                return False
-            self._appended.clear()
-            await is_set_within(self._appended, seconds)
-        return True
 
     @property
     def _first_copies(self) -> int:

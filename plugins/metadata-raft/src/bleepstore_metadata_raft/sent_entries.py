@@ -24,11 +24,6 @@ class SentEntries:
         self._size += len(entry) - len(self._proposed.get(name, b""))
         self._proposed[name] = entry
 
-    @property
-    def lacks_indexes(self) -> bool:
-        """Whether the index of a proposed entry is unknown."""
-        return bool(self._proposed)
-
     def append(self, index: int, name: str) -> None:
         """Note that the log has the entry at this index."""
         if (entry := self._proposed.pop(name, None)) is not None:
