@@ -5,7 +5,7 @@ import math
 
 import pytest
 from bleepstore.sqlite.disk_reserve import nearly_full_below
-from bleepstore.storage import OutOfSpace
+from bleepstore.storage import OutOfSpace, Unavailable
 from bleepstore_metadata_raft.files import healing, other_rooms, own_room
 from bleepstore_metadata_raft.files.healing import Healing
 from bleepstore_metadata_raft.files.healing_pass import HealingPass
@@ -146,6 +146,30 @@ async def test_substitute_goes_to_a_zone_without_a_copy(cluster, store, write):
     assert all(cluster.having(blob) == set("acd") for blob in blobs)
 
 
+@pytest.mark.parametrize("request_before", [("GET", "/room"), ("PUT", "/blobs")])
+async def test_receiver_that_crashes_during_a_pass_keeps_its_place(cluster, store, write, request_before):
+    await cluster.add("d")
+    (blob,) = await write("ab", 1)
+    receiver = cluster[cluster["a"].files.copies.placement.order(blob.name)[2]]
+
+    async def crash(incoming):
+        receiver.routes["GET", "/room"] = crash
+        raise Unavailable("the node has crashed")
+
+    receiver.routes[request_before] = crash
+    work = await run_pass(cluster["a"], store, "b")
+    assert (work.created, work.obstacles.awaited) == (0, {receiver.id})
+
+
+async def test_copies_in_one_zone_get_a_substitute_in_another(cluster, store, write):
+    cluster.sites = {id: Site(zone="left" if id in "ab" else "right") for id in "abcd"}
+    await cluster.add("d")
+    (blob,) = await write("ac", 1)
+    await cluster["a"].files.copies.send(blob, cluster["b"].membership.me)
+    await run_pass(cluster["a"], store, "c")
+    assert "d" in cluster.having(blob)
+
+
 async def test_restart_of_a_substitute_causes_no_copies(cluster, store, write):
     await cluster.add("d")
     (blob,) = await write("ab", 1)
@@ -248,9 +272,9 @@ async def test_healing_stops_before_a_disk_is_nearly_full_and_resumes(cluster, w
 
 def test_healing_space_respects_the_sum_of_the_disks_and_the_disk_of_the_metadata():
     small = Space(nearly_full_below(10 * GIB), size=10 * GIB, has_metadata=True)
-    assert healing_space([small, Space(500 * GIB, size=1000 * GIB)]) > 400 * GIB
-    # The next file goes to the emptier disk.
-    assert healing_space([small, Space(50 * GIB, size=1000 * GIB)]) < 0
+    # After 400 GiB the small disk would be the emptier one, and get the next file.
+    assert 100 * GIB < healing_space([small, Space(500 * GIB, size=1000 * GIB)]) < 400 * GIB
+    assert healing_space([small, Space(50 * GIB, size=1000 * GIB)]) <= 0
     assert healing_space([Space(20 * GIB, size=1000 * GIB)] * 2) < 0
 
 

@@ -18,6 +18,7 @@ from bleepstore_metadata_raft.files.slice_ranges import slice_ranges, stored_nam
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.files.substitutes import Substitutes
 from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.node_site import zone_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +31,7 @@ class Shortage:
     expected: set[str]
     """The holders that are not dead. If one lacks its copy, its own repair takes care of that."""
     lacking: int
-    """The number of further copies that the file needs."""
+    """The number of further copies that the file needs. 0: it only lacks one in another zone."""
     sender: str
     """The member that sends them."""
 
@@ -116,7 +117,7 @@ class HealingPass:
                 continue
             if shortage.sender == self._membership.me.id:
                 shortages.append(shortage)
-            else:
+            elif shortage.lacking:
                 self.other_senders.add(shortage.sender)
         return shortages
 
@@ -125,14 +126,24 @@ class HealingPass:
         holders = placement.holders(blob.name)
         expected = set(holders) - self._dead
         owners = {member.id for member in having}
-        lacking = len(holders) - len(expected | (owners - self._membership.draining))
-        if lacking <= 0:
+        lasting = expected | (owners - self._membership.draining)
+        lacking = max(len(holders) - len(lasting), 0)
+        if not lacking and not self._lacks_zone(lasting):
             return None
         # The holders come first in the order. If all of them are dead, a substitute continues.
         senders = (
             id for id in placement.order(blob.name) if id in owners and self._membership.in_service(id)
         )
         return Shortage(blob, having, expected, lacking, sender=next(senders, self._membership.me.id))
+
+    def _lacks_zone(self, having: set[str]) -> bool:
+        """Whether copies share a zone, although a member in a further zone could take one."""
+        membership = self._membership
+        zones = {zone_of(id, membership.sites) for id in having}
+        if len(zones) >= self._backend.copies.replicas:
+            return False
+        living = {member.id for member in membership.members} - self._dead - membership.draining
+        return any(zone_of(id, membership.sites) not in zones for id in living)
 
     async def _send(self, shortages: Sequence[Shortage]) -> int:
         """Returns the number of files that still have too few copies."""

@@ -23,6 +23,7 @@ TOLERANCE = 0.06
 """A suggested weight may differ by this part from the exact one, so that the numbers are small."""
 HEALING_KINDS = ("files-healing", "healing-stopped", "too-few-copies", "files-without-copy")
 HEALED = "Healing is complete: the other nodes have replaced these copies."
+NOT_HEALED = "They are not all replaced yet. Healing begins after `cluster.heal_after`, unless that is off."
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,17 +69,18 @@ class NodeShares:
         ]
 
     def _with_healed(self, nodes: Sequence[NodeStatus]) -> list[NodeStatus]:
-        """The statuses, in which the problem of a silent node says if its copies have been replaced."""
+        """The statuses, in which the problem of a silent node says whether its copies have been replaced."""
         answering = [node for node in nodes if node.answers]
         is_healing = any(problem.kind in HEALING_KINDS for node in answering for problem in node.problems)
         statuses = []
         for node in nodes:
-            is_healed = all(node.node in self.healed.get(healer.node, ()) for healer in answering)
-            if answering and is_healed and not is_healing and not node.answers:
-                problems = [replace(problem, text=f"{problem.text} {HEALED}") for problem in node.problems]
-                statuses.append(replace(node, problems=tuple(problems)))
-            else:
+            if node.answers or node.node in self.draining:
                 statuses.append(node)
+                continue
+            have_finished = all(node.node in self.healed.get(healer.node, ()) for healer in answering)
+            state = HEALED if answering and have_finished and not is_healing else NOT_HEALED
+            problems = [replace(problem, text=f"{problem.text} {state}") for problem in node.problems]
+            statuses.append(replace(node, problems=tuple(problems)))
         return statuses
 
     def _site(self, member: str) -> Site:

@@ -63,9 +63,14 @@ def healing_space(spaces: Sequence[Space]) -> int:
 
     # The problem is reported for all disks of the objects together, and for the disk of the metadata alone.
     spare = sum(space.free for space in spaces) - limit(sum(space.size for space in spaces))
-    next_used = max(spaces, key=lambda space: space.free / max(space.size, 1))
-    if next_used.has_metadata:
-        return min(spare, next_used.free - limit(next_used.size))
+    for metadata in spaces:
+        if metadata.has_metadata:
+            # A file goes to the emptiest disk. So another disk helps only until it is as full as this one.
+            free_share = metadata.free / max(metadata.size, 1)
+            lead = max(space.free - int(free_share * space.size) for space in spaces)
+            # For that choice, the backend may count running writes twice.
+            elsewhere = lead // 2
+            return min(spare, max(metadata.free - limit(metadata.size), elsewhere))
     return spare
 
 

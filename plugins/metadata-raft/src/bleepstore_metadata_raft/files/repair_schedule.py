@@ -115,6 +115,9 @@ class RepairSchedule:
         await self._look_at_disks()
         if await self.backend.has_lost_sample():
             self.recount()
+            if self.healing.dead:  # only their senders can miss the substitutes that were on the disk
+                for member in self._membership.others:
+                    self.backend.copies.notes.remind(member.id)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while not (self.is_current and self.is_idle):  # noqa: ASYNC110

@@ -56,13 +56,13 @@ class Substitutes:
         for id in copies.preferred(blob.name, usable, lasting):
             if not self._is_wanted(id, lasting):
                 continue
-            if id in self._search.silent:
+            if await self._send(blob, having, members[id], is_healing=is_healing):
+                lasting.add(id)
+                created += 1
+            elif id in self._search.silent:
                 # The node keeps its place, because a restart must not cause copies of all its files.
                 self.awaited.add(id)
                 lasting.add(id)
-            elif await self._send(blob, having, members[id], is_healing=is_healing):
-                lasting.add(id)
-                created += 1
         self.created += created
         return created
 
@@ -73,6 +73,8 @@ class Substitutes:
         return len(having) < replicas or (len(zones) < replicas and zone_of(member, sites) not in zones)
 
     async def _send(self, blob: Blob, sources: Sequence[Member], target: Member, *, is_healing: bool) -> bool:
+        if target.id in self._search.silent:
+            return False
         if is_healing and not await self._has_healing_space(target, blob.size):
             return False
         me = self._copies.membership.me
@@ -90,22 +92,27 @@ class Substitutes:
                 self._healing_space.pop(target.id, None)
                 break
             self.fault = str(copy.fault)
-            if self._copies.membership.has_left(target.id):
-                # Otherwise each further file would wait for a timeout.
-                self._search.silent.add(target.id)
+            if await self._ask_for_space(target) is None:
+                break  # the target has failed, and not the source
         return False
 
     async def _has_healing_space(self, member: Member, size: int) -> bool:
         """The member itself enforces the limit. This avoids sending files that it would refuse."""
-        if member.id not in self._healing_space:
-            try:
-                room = await self._client.ask(member, "GET", "/room")
-            except StorageFault as fault:
-                self.fault = str(fault)
-                self._search.silent.add(member.id)
-                return False
-            self._healing_space[member.id] = room.get("healing", 0)
-        if self._healing_space[member.id] <= size:
-            self.full.add(member.id)
+        space = self._healing_space.get(member.id)
+        if space is None:
+            space = await self._ask_for_space(member)
+        if space is None:
             return False
-        return True
+        if space <= size:
+            self.full.add(member.id)
+        return space > size
+
+    async def _ask_for_space(self, member: Member) -> int | None:
+        """The bytes that a member offers for healing. ``None``: it does not answer."""
+        try:
+            room = await self._client.ask(member, "GET", "/room")
+        except StorageFault:
+            self._search.silent.add(member.id)
+            return None
+        self._healing_space[member.id] = room.get("healing", 0)
+        return self._healing_space[member.id]
