@@ -82,7 +82,8 @@ def test_other_refusals_of_the_test_fail_with_their_cause(proxy, service, store,
     message = store.back_up(status=2)
     assert f"HTTP {status} {code}" in message
     assert "ignores" not in message
-    assert len(precondition_tests(proxy)) == 2
+    # Another write may repeat the failed test before the run has ended.
+    assert len(precondition_tests(proxy)) >= 2
     assert service.files(store.url) == before
 
 

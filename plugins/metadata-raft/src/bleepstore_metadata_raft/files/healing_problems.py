@@ -49,7 +49,7 @@ def _cause_and_remedy(obstacles: Obstacles) -> tuple[str, str]:
         return f"The last attempt to send one failed: {obstacles.fault}.", "fix the cause of the failure"
     if obstacles.full:
         cause = f"Healing has stopped, because the disks of {_nodes(obstacles.full)} would be nearly full."
-        return cause, "add a disk or a node, or delete objects"
+        return cause, "add an empty disk or a node, or delete objects"
     return "Healing has stopped, because no further node can take a copy.", "add a node"
 
 
