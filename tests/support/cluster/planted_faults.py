@@ -58,11 +58,11 @@ def careless_repair() -> None:
     async def holds_all(search: CopySearch, member: Member, blobs: Sequence[Blob], **_: bool) -> set[str]:
         return {blob.name for blob in blobs}
 
-    async def misses_nothing(repair: Repair, blobs: Sequence[Blob]) -> dict[str, int]:
-        return {}
+    async def misses_nothing(repair: Repair, missing: Sequence[Blob], work: object) -> None:
+        pass
 
     CopySearch.held = holds_all  # type: ignore[method-assign]
-    Repair._copies_of_missing = misses_nothing  # type: ignore[method-assign]
+    Repair._in_batches = misses_nothing  # type: ignore[method-assign]
 
 
 def long_absence() -> None:
