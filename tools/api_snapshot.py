@@ -244,7 +244,8 @@ def _beyond(old: Json, new: Json) -> Iterator[str]:
         elif was["kind"] != tree["kind"]:
             continue  # griffe reports this
         elif tree["kind"] == "function":
-            before, after = _signature(was), _signature(tree)
+            before = _signature(was)
+            after = _signature(tree)
             if before != after and (abstract or _outcome(was) != _outcome(tree)):
                 yield f"{name}: was {before}, is {after}"
         elif tree["kind"] == "attribute":
@@ -261,7 +262,8 @@ def _outcome(tree: Json) -> tuple[Any, ...]:
 
 
 def _signature(tree: Json) -> str:
-    given, bare = [], False
+    given = []
+    bare = False
     for name, kind, annotation, default in tree["parameters"]:
         if kind == "keyword-only" and not bare:
             given.append("*")

@@ -19,7 +19,9 @@ from generated_part import replace_part, update
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/reference/operations.md"
 PATHS = {Scope.SERVICE: "/", Scope.BUCKET: "/{Bucket}", Scope.OBJECT: "/{Bucket}/{Key}"}
-WORKS, UNSET, UNBUILT = "works", "nothing configured", "501"
+WORKS = "works"
+UNSET = "nothing configured"
+UNBUILT = "501"
 
 
 def table() -> str:

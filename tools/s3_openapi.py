@@ -293,7 +293,8 @@ class _Document:
         status = answer.status if answer else STATUSES.get(row.name) or model.http.get("responseCode", 200)
         headers = {name: ref("headers", name) for name in COMMON_HEADERS}
         for name, member in shape.members.items() if shape else ():
-            location, wire = member.serialization.get("location"), member.serialization.get("name", name)
+            location = member.serialization.get("location")
+            wire = member.serialization.get("name", name)
             if location not in ("header", "headers") or wire.lower() in OPENAPI_OWN:
                 continue
             schema = {"schema": {"type": "string"}} if isinstance(member, MapShape) else {}

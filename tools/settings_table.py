@@ -71,7 +71,8 @@ def _targets(path: str, setting: Json) -> Iterator[str]:
     yield from (f"Each entry of `{path}` has these settings:", "")
     yield from _rows(target["properties"], target["required"])
     for kind in target["allOf"]:
-        name, own = kind["if"]["properties"]["type"]["const"], kind["then"]
+        name = kind["if"]["properties"]["type"]["const"]
+        own = kind["then"]
         yield from (f"Entries with `type: {name}` also have these:", "")
         settings = {name: item for name, item in own["properties"].items() if item is not True}
         yield from _rows(settings, own.get("required", ()))

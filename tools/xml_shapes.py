@@ -147,7 +147,8 @@ def modules() -> Iterator[tuple[Path, str]]:
         start = len(written)
         for name, structures in documents.items():
             add_class(written, name, [MODEL.shape_for(structure) for structure in structures.split()])
-        text, head = "\n\n".join([*written.values()][start:]), HEAD.format(subject)
+        text = "\n\n".join([*written.values()][start:])
+        head = HEAD.format(subject)
         for earlier, names in sorted(classes.items()):
             if used := sorted(name for name in names if re.search(rf"\b{name}(,| \||\):)", text)):
                 head += f"from bleepstore.xml.shapes.{earlier} import {', '.join(used)}\n"
@@ -184,7 +185,8 @@ def add_class(written: dict[str, str], name: str, structures: list[Shape]) -> No
     base = "Shape"
     if name != CHECKSUM and "ChecksumCRC32" in order:
         add_class(written, CHECKSUM, [MODEL.shape_for(CHECKSUM)])
-        first, base = order.index("ChecksumCRC32"), CHECKSUM
+        first = order.index("ChecksumCRC32")
+        base = CHECKSUM
         order[first:] = [element for element in order[first:] if not element.startswith(CHECKSUM)]
     lines = [f"    {fields[element]}\n" for element in dict.fromkeys(order)] or ["    pass\n"]
     if name in ADDED:

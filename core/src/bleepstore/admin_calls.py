@@ -60,7 +60,9 @@ class Call:
     @property
     def caller(self) -> str:
         """Who calls, for the log."""
-        user, account, session = self.identity.user, self.identity.account, self.identity.session
+        user = self.identity.user
+        account = self.identity.account
+        session = self.identity.session
         if user is not None:
             name = f"user {user.name}"
         elif account is None or account.is_administrator:

@@ -67,7 +67,8 @@ class LoadedCertificates:
         else:
             alternative = ", or remove it from the file if it is not needed" if number > 1 else ""
             remedy = f"Renew the certificate{alternative}. Then {reload}."
-        has_ended, peers = end <= time, "Clients" if serves_clients else "Other nodes"
+        has_ended = end <= time
+        peers = "Clients" if serves_clients else "Other nodes"
         yield Problem(
             kind="certificate-expired" if has_ended else "certificate-expiring",
             subject=section,
@@ -103,7 +104,8 @@ def _validity(der: bytes) -> _Validity:
 
 def _elements(der: bytes) -> Sequence[tuple[int, bytes]]:
     """Tag and content of consecutive elements. Raises IndexError."""
-    elements, at = [], 0
+    elements = []
+    at = 0
     while at < len(der):
         tag, length, at = der[at], der[at + 1], at + 2
         if length > 0x7F:  # the long form: the number of bytes that contain the length

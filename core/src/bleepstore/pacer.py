@@ -53,11 +53,13 @@ class Pacer:
     @property
     def load(self) -> float:
         """How much clients have used the server recently, from 0 to 1."""
-        now, total = self._clock(), self.request_time[0]
+        now = self._clock()
+        total = self.request_time[0]
         if now - self._measured_at >= MEASURE_INTERVAL:
             use = (total - self._measured) / (now - self._measured_at)
             self._load = min(max((use - LIGHT_USE) / (HEAVY_USE - LIGHT_USE), 0), 1)
-            self._measured, self._measured_at = total, now
+            self._measured = total
+            self._measured_at = now
         return self._load
 
     @property

@@ -23,5 +23,6 @@ def running_server() -> tuple[str, str, Secret] | None:
     address, signing = read_run_file(os.environ)
     if not address:
         return None
-    (access_key, _), (secret_key, _) = signing["auth.access_key"], signing["auth.secret_key"]
+    (access_key, _) = signing["auth.access_key"]
+    (secret_key, _) = signing["auth.secret_key"]
     return local_endpoint(server_at(address)), access_key, Secret(secret_key)

@@ -67,7 +67,8 @@ class Slots:
 
     async def acquire(self, account: str) -> None:
         """Wait for a slot. A cancelled call takes none."""
-        granted, holder = asyncio.get_running_loop().create_future(), _holder_in(account)
+        granted = asyncio.get_running_loop().create_future()
+        holder = _holder_in(account)
         self._rota.add(holder, granted)
         self._grant()
         try:
@@ -105,7 +106,8 @@ def _holder_in(account: str) -> Holder:
 
 def even_part(items: Iterable[_T], account_of: Callable[[_T], str], limit: int) -> list[_T]:
     """Keep at most ``limit`` items, in their order. The accounts with the most items lose their last ones."""
-    counts, ranked = Counter[str](), list[tuple[int, int, _T]]()
+    counts = Counter[str]()
+    ranked = list[tuple[int, int, _T]]()
     for item in items:
         account = account_of(item)
         counts[account] += 1

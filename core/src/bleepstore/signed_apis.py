@@ -142,12 +142,14 @@ async def with_iam(x: Exchange, work: Callable[[Iam], Awaitable[_T]]) -> _T:
 async def admin_call(x: Exchange, path: str, **query: str) -> Json:
     """The result of a GET of the admin API for the sender of ``x``, such as ``/status``. Raises S3Error."""
     request = copy(x)
-    request.method, request.query = "GET", query
+    request.method = "GET"
+    request.query = query
     return await AdminApi(x.services).result(request, path)
 
 
 async def secret_key(x: Exchange) -> Secret:
     """The secret key of the access key or session that signed the request. Raises S3Error."""
-    identity, session = x.identity, x.identity.session
+    identity = x.identity
+    session = x.identity.session
     access_key, token = (session.access_key, session.token.reveal()) if session else (identity.access_key, "")
     return (await find_signer(x, x.services.accounts, access_key, identity.signature, token))[1]

@@ -58,7 +58,8 @@ def print_json(document: Any, *, indent: int | None = None) -> None:
 
 def print_json_list(name: str, items: Iterable[Any]) -> None:
     """Write ``{name: [*items]}`` like :func:`print_json` with an indent of 2, but one item at a time."""
-    last, comma = f"  {json.dumps(name)}: [", ""
+    last = f"  {json.dumps(name)}: ["
+    comma = ""
     print_result("{")
     for item in items:
         before = last + comma

@@ -32,7 +32,8 @@ async def next_turn() -> None:
         loop = asyncio.get_running_loop()
     except RuntimeError:  # a fuzzer steps through the coroutine
         return await asyncio.sleep(0)
-    turns, account = turn_state(loop), ACCOUNT.get()
+    turns = turn_state(loop)
+    account = ACCOUNT.get()
     slot = _SLOTS[loop] if loop in _SLOTS else _SLOTS.setdefault(loop, Slots(1))
     await slot.acquire(account)
     try:

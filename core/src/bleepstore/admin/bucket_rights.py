@@ -37,7 +37,8 @@ async def authorize(
 
     Raises AdminError AccessDenied, also if the request is not signed, and NoSuchBucket.
     """
-    account, user = x.identity.account, x.identity.user
+    account = x.identity.account
+    user = x.identity.user
     if account is None:
         raise AdminError("AccessDenied", UNSIGNED)
     bucket = await x.services.metadata.bucket(name)

@@ -29,7 +29,8 @@ class Endpoints:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        live, ready = HealthCheck(self._live), HealthCheck(self._ready)
+        live = HealthCheck(self._live)
+        ready = HealthCheck(self._ready)
         self.admin_api = LazyAdminApi(services)
         self.health_checks = {
             "/_bleepstore/health/live": live,

@@ -42,9 +42,13 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
     foreign = [(plugin, spec) for plugin, spec in specs if plugin not in manager.built_ins]
     _check(built_in)
     _check(foreign)
-    older, newer, shared, notices = list[CallSpec](), list[CallSpec](), set[str](), list[str]()
+    older = list[CallSpec]()
+    newer = list[CallSpec]()
+    shared = set[str]()
+    notices = list[str]()
     for owner, spec in built_in:
-        is_replaced, is_disabled = False, owner in manager.disabled_features
+        is_replaced = False
+        is_disabled = owner in manager.disabled_features
         for plugin, other in foreign:
             claims = [claim for claim in _claims(spec) if claim in _claims(other)]
             if claims and not (is_disabled or manager.predates(plugin, KIND, spec.name)):

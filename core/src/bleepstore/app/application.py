@@ -224,7 +224,8 @@ class App:
 
     async def _open_dialect(self, *, record: bool) -> StoreDialect | None:
         """Set ``Services.dialect``. Returns an object only in a cluster that can still get a dialect."""
-        server, metadata = self._settings.server, self.services.metadata
+        server = self._settings.server
+        metadata = self.services.metadata
         is_wanted = server.dialect or server.new_store_dialect
         if not (is_wanted or metadata.replicated or await metadata.recorded_dialect()):
             return None
@@ -261,7 +262,8 @@ class App:
         checks = [*self._hooks.inactive_checks(), *(check for _, check in of_plugins), *checks]
         monitor = ProblemMonitor(services, checks, self._hooks.of_third_parties(of_plugins))
         self._running.push_async_callback(monitor.close)
-        services.shared[ProblemMonitor], services.problems.own_status = monitor, monitor.own_status
+        services.shared[ProblemMonitor] = monitor
+        services.problems.own_status = monitor.own_status
         return BackgroundTask(name="problems", run=monitor.run, per="node")
 
     async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
@@ -334,7 +336,8 @@ class App:
             self._configured.auth, metadata, new_id=new_id, clock=clock, record=record
         )
         self._settings = settings = replace(self._configured, auth=auth)
-        context, accounts = self._context(), ConfiguredAccounts(settings.auth)
+        context = self._context()
+        accounts = ConfiguredAccounts(settings.auth)
         key_file = KeyFile(settings.auth.key_file, self._folder)
         region = default_region(settings)
         users = StoredUsers(

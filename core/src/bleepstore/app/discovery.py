@@ -29,7 +29,8 @@ from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT, CommandSpec, hookimpl
 from bleepstore.terminal import CommandFailed
 
-CORE, FEATURES = parts.CORE_PACKAGE, parts.FEATURES_PACKAGE
+CORE = parts.CORE_PACKAGE
+FEATURES = parts.FEATURES_PACKAGE
 OF_THE_CORE = (CORE, FEATURES, "bleepstore-transfer")
 """These distributions were one in release 0.4. Their plugins come first, and ``bleepstore-core:NAME`` means
 any of them."""

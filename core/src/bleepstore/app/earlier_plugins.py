@@ -34,7 +34,8 @@ def choose_operations(
     Any plugin can have those of a disabled feature, and those without a handler.
     """
     foreign = [(plugin, row) for plugin, row in rows if plugin not in manager.built_ins]
-    chosen, replacements = [], []
+    chosen = []
+    replacements = []
     for owner, row in rows:
         rivals = foreign if owner in manager.built_ins else ()
         for plugin, other in rivals:
@@ -85,7 +86,8 @@ class _EarlySink(EventSink):
 
     def __init__(self, sink: EventSink) -> None:
         self._sink = sink
-        self.name, self.all_buckets = sink.name, sink.all_buckets
+        self.name = sink.name
+        self.all_buckets = sink.all_buckets
 
     async def deliver(self, events: Sequence[Event]) -> None:
         renamed = (

@@ -88,7 +88,8 @@ async def _use(metadata: MetadataEngine, name: str) -> str | None:
         return "it has encryption keys" if await metadata.data_keys() else None
     if name not in DOCUMENTS:
         return None
-    (document, beginning), after = DOCUMENTS[name], ""
+    (document, beginning) = DOCUMENTS[name]
+    after = ""
     while True:
         page = await metadata.all_buckets(after=after, limit=1000)
         buckets = [entry for entry in page.entries if not isinstance(entry, str)]

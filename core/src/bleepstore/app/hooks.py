@@ -183,7 +183,8 @@ class Hooks:
             return [row for hook in hooks for row in contributions(hook, Operation, context=context)]
 
         listings = cache(lambda: [spec for _, spec in self._listings()])
-        chosen, may_share = cache(lambda: self._admin_calls(context)), self.has_foreign_admin_calls()
+        chosen = cache(lambda: self._admin_calls(context))
+        may_share = self.has_foreign_admin_calls()
         have_wrappers = bool(self._third_parties("exchange_wrappers"))
         third_parties = ThirdParties(self._added_operations, have_wrappers, bool(self.earlier_readers()))
         return (

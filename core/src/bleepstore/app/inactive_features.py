@@ -34,12 +34,14 @@ async def feature_problems(part: Part, services: Services, *, is_installed: bool
         return ()
     removal = REMOVALS.get(part.name, "delete these configurations")
     if is_installed:
-        kind, state = "disabled-feature", "disabled"
+        kind = "disabled-feature"
+        state = "disabled"
         remedy = f"Enable it in the setting plugins.disabled and restart, or {removal}."
     else:
         from bleepstore.optional.install_command import install_command
 
-        kind, state = "missing-feature", "not installed"
+        kind = "missing-feature"
+        state = "not installed"
         remedy = (
             f"Install {part.package} with {install_command(part, '`')} and restart. If you do not need the "
             f"feature, you can then {removal}."
@@ -72,12 +74,15 @@ async def _open_jobs(services: Services) -> str:
 
 async def _buckets_with_snapshots(services: Services) -> str:
     """Forks are not a use: they are ordinary buckets."""
-    reads, after, names = services.metadata.copy_reads, "", list[str]()
+    reads = services.metadata.copy_reads
+    after = ""
+    names = list[str]()
     while reads is not None and len(names) <= NAMED_BUCKETS:
         page = await reads.hidden_buckets(after=after, limit=MAX_SNAPSHOTS)
         for bucket in page.entries:
             assert not isinstance(bucket, str)
-            after, (source, _, snapshot) = bucket.name, bucket.name.partition(HIDDEN)
+            after = bucket.name
+            (source, _, snapshot) = bucket.name.partition(HIDDEN)
             if source and snapshot and source not in names:
                 names.append(source)
         if not page.truncated:

@@ -27,7 +27,8 @@ class Lifespan:
     """Starts an application once, and stops it."""
 
     def __init__(self, start: Callable[[], Awaitable[None]], stop: Callable[[], Awaitable[None]]) -> None:
-        self._start, self._stop = start, stop
+        self._start = start
+        self._stop = stop
         self._starting = asyncio.Lock()
         self._until_the_loop_ends: AsyncGenerator[None, None] | None = None
 
@@ -107,7 +108,8 @@ class _Below:
     """An ASGI application. It is a class, because Starlette calls functions with a Request."""
 
     def __init__(self, path: str, application: AsgiApplication) -> None:
-        self._path, self._application = path, application
+        self._path = path
+        self._application = application
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         root = scope.get("root_path", "") + self._path

@@ -35,7 +35,8 @@ class Claims:
 
     def __init__(self, manager: Manager, titles: Mapping[str, str]) -> None:
         """``titles``: how messages name each plugin."""
-        self._manager, self._titles = manager, titles
+        self._manager = manager
+        self._titles = titles
         self._owners: dict[_Name, pluggy.HookImpl | None] = {
             (kind, key.name): None for kind, _, core in CLAIMS.values() if core for key in settable(core)
         }
@@ -43,9 +44,11 @@ class Claims:
 
     def add(self, plugin: str) -> None:
         """Give a plugin its names. Raises WrongContribution, and then changes nothing."""
-        manager, owners = self._manager, dict(self._owners)
+        manager = self._manager
+        owners = dict(self._owners)
         hidden: list[tuple[pluggy.HookImpl, str]] = []
-        replacements, notices = [], []
+        replacements = []
+        notices = []
         for implementation, kind, spec in self._specs(plugin):
             if getattr(spec, "parent", ""):
                 # Otherwise the first action with a name is used, and built-in plugins come first.

@@ -121,7 +121,8 @@ def other_files_warnings(settings: Settings, database: Path) -> Iterator[str]:
     """A hint if the data directory of a new local store has files, because ``--files`` may be missing."""
     if (objects := local_objects(settings)) is None or settings.metadata.engine != "sqlite":
         return
-    directory, names = Path(os.path.realpath(database.parent)), list[str]()
+    directory = Path(os.path.realpath(database.parent))
+    names = list[str]()
     named = [Path(path) for name, path in configured_files(settings, None).items() if name != VARIABLES]
     own: list[Path | str | None] = [
         settings.server.configuration_file,

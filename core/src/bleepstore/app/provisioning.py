@@ -120,7 +120,8 @@ async def warn_of_keys(services: Services, *, key_file: bool) -> None:
 
     ``key_file``: also log the users who cannot sign without it.
     """
-    auth, users = services.settings.auth, services.users
+    auth = services.settings.auth
+    users = services.users
     assert isinstance(users, StoredUsers)
     if buckets := await unowned_buckets(auth, services.metadata):
         log.warning("%s", buckets)
@@ -153,7 +154,8 @@ async def _apply_quotas(services: Services) -> None:
     Users without a quota in the configuration, now and before, are skipped. So older releases can still open
     a store that uses no quotas.
     """
-    metadata, document = services.metadata, None
+    metadata = services.metadata
+    document = None
     if metadata.iam_seq is not None:  # other engines cannot remember the quotas
         document = await metadata.iam_document(QUOTAS)
     applied = {} if document is None else json.loads(document.body)
@@ -182,7 +184,8 @@ async def _run(
 
 
 async def _apply(services: Services, bucket: BucketRecord, configured: BucketSettings) -> None:
-    metadata, wanted = services.metadata, _as_json(configured)
+    metadata = services.metadata
+    wanted = _as_json(configured)
     applied = _as_json(BucketSettings(name=bucket.name))
     if APPLIED in bucket.documents:
         applied |= json.loads(await metadata.bucket_document(bucket.id, APPLIED) or b"{}")

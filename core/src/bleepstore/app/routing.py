@@ -58,7 +58,9 @@ class Routing:
 
     def _table(self) -> Sequence[Route]:
         """The first row that matches gets the request. The shortcut in :meth:`answer` must know each row."""
-        signed_paths, any_path, starlette = tuple(self._signed_apis), "", None
+        signed_paths = tuple(self._signed_apis)
+        any_path = ""
+        starlette = None
         # fmt: off
         return (
             #     host                path          condition                   API
@@ -114,7 +116,9 @@ class Routing:
     async def find(self, raw_path: str, headers: Mapping[str, str]) -> Handler | None:
         """The API for a request to the server's host, before it has an Exchange; ``None`` for Starlette."""
         head = Exchange()  # the rows for the host of the server read only these attributes
-        head.services, head.raw_path, head.headers = self._services, raw_path, headers
+        head.services = self._services
+        head.raw_path = raw_path
+        head.headers = headers
         head.host = headers.get("host", "")
         return await self._api(head)
 

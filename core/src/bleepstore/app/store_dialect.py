@@ -79,7 +79,8 @@ class StoreDialect:
             raise StartFailed(self._unusable)
 
     def _wanted(self) -> str:
-        server, is_new = self._services.settings.server, self._services.metadata.fresh
+        server = self._services.settings.server
+        is_new = self._services.metadata.fresh
         name = server.dialect or (server.new_store_dialect if is_new else "")
         return "" if name == AWS else name
 
@@ -103,7 +104,8 @@ class StoreDialect:
 
     async def _read(self) -> None:
         services = self._services
-        seq, configured = services.metadata.iam_seq, services.settings.server.dialect
+        seq = services.metadata.iam_seq
+        configured = services.settings.server.dialect
         if services.dialect is None and (name := await services.metadata.recorded_dialect()):
             subject = f"this store has the dialect {name}"
             if configured not in ("", name):
@@ -143,7 +145,8 @@ class StoreDialect:
 
     async def record_in_cluster(self, services: Services) -> None:
         """The task that records the dialect of the settings, as soon as all nodes and all keys allow it."""
-        metadata, wanted = services.metadata, self._wanted()
+        metadata = services.metadata
+        wanted = self._wanted()
         while wanted and not await metadata.recorded_dialect():
             try:
                 await metadata.current()

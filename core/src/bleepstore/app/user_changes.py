@@ -171,7 +171,8 @@ class EntryChange:
         self, entity: Entity, entry: IamUserSettings | GroupSettings, applied: dict[str, Any]
     ) -> dict[str, Any]:
         """Apply the policies that differ from ``applied``. Returns the values to remember."""
-        grants, before = grants_of(entry, self._services.settings.policies), applied.get("inline", {})
+        grants = grants_of(entry, self._services.settings.policies)
+        before = applied.get("inline", {})
         for name in before.keys() - grants.inline.keys():
             entity.policies.pop(name, None)
         entity.policies |= {name: text for name, text in grants.inline.items() if text != before.get(name)}
@@ -204,7 +205,8 @@ class EntryChange:
             )
 
     async def _put_key(self, user: UserRecord, pair: AccessKeySettings) -> None:
-        users, document = self._services.users, key_document(pair.access_key)
+        users = self._services.users
+        document = key_document(pair.access_key)
         assert isinstance(users, StoredUsers)
         owner = await self._read(document)
         key = next((key for key in user.keys if key.id == pair.access_key), None)
@@ -215,11 +217,13 @@ class EntryChange:
                 self.taken_keys[pair.access_key] = owner.decode()
                 return
             user.keys.append(key)
-        stored, limits = users.stored_secret(key), (expiry_of(pair), pair.policy or "")
+        stored = users.stored_secret(key)
+        limits = (expiry_of(pair), pair.policy or "")
         # If the old secret is unknown, a new one still ends the sessions: they are sealed with it.
         if ends_sessions or stored not in (None, pair.secret_key) or limits != (key.expires, key.policy):
             self._documents[document] = user.name.encode()
-        key.configured, (key.expires, key.policy) = True, limits
+        key.configured = True
+        (key.expires, key.policy) = limits
         if stored != pair.secret_key or not key.sealed:
             key.salt = key.sealed = key.made_from = ""
             with suppress(KeyFileUnusable):  # then each process has the secret from its settings

@@ -156,7 +156,8 @@ class UserProvisioning:
 
     async def _report(self) -> None:
         """Log what the operator may not expect."""
-        settings, users = self._services.settings, self._services.users
+        settings = self._services.settings
+        users = self._services.users
         await self._report_removed()
         for _, _, text in self._conflicts():
             log.warning("%s", text)
@@ -169,7 +170,8 @@ class UserProvisioning:
             log.warning("%s", line)
 
     async def _report_removed(self) -> None:
-        after, truncated = "", True
+        after = ""
+        truncated = True
         while truncated:
             page = await self._services.metadata.iam_documents(APPLIED, after=after)
             truncated = page.truncated

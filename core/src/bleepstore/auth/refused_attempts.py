@@ -72,7 +72,8 @@ class RefusedAttempts:
         interval = self._intervals.get(kind)
         if interval is not None:
             interval.count += 1
-            interval.client, interval.request_id = x.client, x.request_id
+            interval.client = x.client
+            interval.request_id = x.request_id
             return
         log.warning("refused a request from %s: %s, request %s", _printable(x.client), kind, x.request_id)
         self._begin(kind)

@@ -106,7 +106,10 @@ class Child:
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin is not None
         assert process.stdout is not None
-        self._process, self._input, self._output, self._rest = process, process.stdin, process.stdout, b""
+        self._process = process
+        self._input = process.stdin
+        self._output = process.stdout
+        self._rest = b""
         self._pipes_block = False in [
             system.unblock_pipe(pipe.fileno()) for pipe in (self._input, self._output)
         ]
@@ -149,7 +152,8 @@ class Child:
 
 def _pickled_settings(services: Services) -> bytes:
     """Each section is a pickle of its own, because the child lacks the plugins that are not installed."""
-    settings, sections = placed_settings(services), {}
+    settings = placed_settings(services)
+    sections = {}
     for name, section in settings.sections.items():
         with contextlib.suppress(pickle.PicklingError, AttributeError, TypeError):
             sections[name] = settings_digest([section]), pickle.dumps(section)

@@ -69,7 +69,8 @@ async def _due_actions(metadata: MetadataEngine, bucket: BucketRecord, day: int)
     stored = await stored_rules(metadata, bucket.id)
     if stored is None:
         return
-    rules, until = stored.read(day), next_midnight(time.time_ns() // 1_000_000, day)
+    rules = stored.read(day)
+    until = next_midnight(time.time_ns() // 1_000_000, day)
     async for _, version in aged_versions(metadata, bucket, rules):
         if (due := rules.due(version, until)) is not None:
             yield due

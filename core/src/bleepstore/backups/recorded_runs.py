@@ -44,7 +44,8 @@ def recording(directory: Path, run: BackupRun) -> Iterator[Recording]:
 
     If the record cannot be written, for example on a full disk, the block runs and a warning is printed.
     """
-    path, current = _new_path(directory, run), Recording(run)
+    path = _new_path(directory, run)
+    current = Recording(run)
     with contextlib.ExitStack() as locked:
         with contextlib.suppress(OSError):  # reported below, if the outcome cannot be written either
             draft = path.with_suffix(".new")  # readers must not see the file before it is locked

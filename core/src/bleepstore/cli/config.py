@@ -81,7 +81,8 @@ def _check(options: Namespace) -> None:
             warnings.append("the server does not start, because a plugin cannot be used")
         else:
             warnings += App(loaded.settings, plugins.manager).check()
-    name, has_failed = loaded.path or "no file", options.strict and warnings
+    name = loaded.path or "no file"
+    has_failed = options.strict and warnings
     print_outcome(
         {"file": loaded.path and str(loaded.path), "warnings": warnings},
         *(f"warning: {warning}" for warning in warnings),

@@ -64,7 +64,8 @@ def run(options: Namespace) -> int:
         raise CommandFailed(f"{url}: expected http://HOST:PORT")
     context = ssl.create_default_context()
     if not given:  # the certificate is for the public name; the request has no secrets
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     opener = build_opener(ProxyHandler({}), HTTPSHandler(context=context))
     probe = f"{url.rstrip('/')}/_bleepstore/health/ready{'?files=true' if options.files else ''}"
     deadline = time.monotonic() + options.wait

@@ -245,7 +245,8 @@ def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:
 def _banner(
     loaded: Configuration, port: int, console: ConsolePort, folder: Sequence[str], node: Sequence[str]
 ) -> list[str]:
-    settings, server = loaded.settings, loaded.settings.server
+    settings = loaded.settings
+    server = loaded.settings.server
     endpoint = local_endpoint(server, port)
     region = "" if default_region(settings) == CLASSIC_REGION else f" --region {server.region}"
     access_key = settings.auth.access_key

@@ -184,10 +184,12 @@ def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
 
 def _with_action(parser: Parser, given: list[str]) -> tuple[Parser, list[str]]:
     """Replace an alias by its action, or insert the default action. An unknown action ends the program."""
-    command, rest = parser, given
+    command = parser
+    rest = given
     while rest and not command.takes_argument and rest[0] in command.subcommands:
         command, rest = command.subcommands[rest[0]], rest[1:]
-    word, default = "".join(rest[:1]), command.default_action
+    word = "".join(rest[:1])
+    default = command.default_action
     if command is parser or command.takes_argument or word in ("-h", "--help"):
         return parser, given
     # The default actions of BleepStore take a data directory, which can have any name.

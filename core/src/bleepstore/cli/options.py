@@ -87,7 +87,8 @@ def signing_settings(options: Namespace) -> Settings:
 
 def session_token(settings: Settings) -> Secret | None:
     """The token of the shell, if the command signs with the temporary keys to which it belongs."""
-    token, access_key = os.environ.get("AWS_SESSION_TOKEN", "").strip(), settings.auth.access_key
+    token = os.environ.get("AWS_SESSION_TOKEN", "").strip()
+    access_key = settings.auth.access_key
     if not token or os.environ.get("AWS_ACCESS_KEY_ID", access_key) != access_key:
         return None
     from bleepstore.auth.users.session_tokens import PREFIX
@@ -100,7 +101,8 @@ def _server(options: Namespace) -> tuple[str, str, Secret, str, SSLContext | Non
     from bleepstore.http.outgoing_tls import tls_context
 
     settings = signing_settings(options)
-    auth, address = settings.auth, server_address(options, settings)
+    auth = settings.auth
+    address = server_address(options, settings)
     # The configured certificate is for the public name of the server. A local address does not match it.
     own = settings.server.tls.certificate if address == local_endpoint(settings.server) else None
     tls = tls_context(own) if address.startswith("https:") else None
@@ -241,7 +243,8 @@ def add_store(options: Namespace, settings: Settings, file: Path | None, plugins
     from bleepstore.app.application import open_store
     from bleepstore.config.storage_urls import backend_at
 
-    options.settings, options.configuration_file = settings, file
+    options.settings = settings
+    options.configuration_file = file
     options.plugins = plugins
     options.complete = partial(completed, settings=settings, options=options)
     options.open_store = partial(open_store, settings=settings, plugins=plugins)
@@ -289,7 +292,8 @@ def _other_endpoint(settings: Settings) -> str:
 
     if (database := database_path(settings)) is None:
         return ""
-    address, is_trial = read_address(database.parent)[0], os.path.lexists(trial_file(database))
+    address = read_address(database.parent)[0]
+    is_trial = os.path.lexists(trial_file(database))
     with suppress(OSError):
         if address and has_writer(database.with_name(f"{database.name}-writer")):
             running = local_endpoint(server_at(address))

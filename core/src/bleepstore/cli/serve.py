@@ -112,7 +112,8 @@ class Serve(Launcher):
         return settings
 
     def _check_backend(self, settings: Settings) -> None:
-        backend, source = settings.storage.backend, settings.sources.get("storage.backend")
+        backend = settings.storage.backend
+        source = settings.sources.get("storage.backend")
         if backend != FILES and self._options.files is not None:
             raise ConfigError(
                 f"{source}: storage.backend: is {backend}, but --files serves a folder: remove one of them"

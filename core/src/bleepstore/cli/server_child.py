@@ -97,7 +97,8 @@ def main() -> int:
         configure_command()
         command: Any = import_module(sys.argv[1])
         command.configure(parser := ArgumentParser())
-        options, file = parser.parse_args(sys.argv[2:]), settings.server.configuration_file
+        options = parser.parse_args(sys.argv[2:])
+        file = settings.server.configuration_file
         options.config = Path(file) if file else None
         add_store(options, settings, options.config, discover(settings.plugins.disabled, lenient=True))
         return int(command.run(options))

@@ -18,7 +18,8 @@ DEFAULT_KEYS = "the configured keys are the public defaults: set your own auth.a
 
 def check_configuration(loaded: Configuration, plugins: Plugins) -> list[str]:
     """Raises CommandFailed for the first mistake. Returns warnings, in addition to those of the loader."""
-    settings, warnings = loaded.settings, list[str]()
+    settings = loaded.settings
+    warnings = list[str]()
     check_workers(settings)
     check_exposure(loaded)
     if settings.storage.backend == FILES:

@@ -15,7 +15,8 @@ MAX_BYTES = 256 * 1024
 def read_text(name: str) -> str:
     """The text of a file or of standard input. Errors show no part of it. Raises CommandFailed, OSError."""
     if name == STANDARD_INPUT:
-        name, content = "standard input", b"" if sys.stdin is None else sys.stdin.buffer.read(MAX_BYTES + 1)
+        name = "standard input"
+        content = b"" if sys.stdin is None else sys.stdin.buffer.read(MAX_BYTES + 1)
     else:
         with Path(name).open("rb") as file:
             content = file.read(MAX_BYTES + 1)

@@ -33,7 +33,8 @@ class MissingFolder:
 
     def difference(self, similar: str) -> str:
         """Words that follow "differs in". They spell out the names if these can look alike."""
-        typed, other = normalize("NFC", self.prefix), normalize("NFC", similar)
+        typed = normalize("NFC", self.prefix)
+        other = normalize("NFC", similar)
         kinds = []
         if _case_of(typed) != _case_of(other):
             kinds.append("case")
@@ -60,7 +61,8 @@ async def missing_folder(client: Client, bucket: str, prefix: str) -> MissingFol
     It makes a limited number of listings, and raises no ClientError. If the first one fails, for example
     because the caller may not list, the result is ``None``.
     """
-    missing, search = None, _Search(client, bucket)
+    missing = None
+    search = _Search(client, bucket)
     with suppress(ClientError, TimeoutError):
         async with asyncio.timeout(MAX_SECONDS):
             if prefix and not await search.exists(prefix):
@@ -71,7 +73,9 @@ async def missing_folder(client: Client, bucket: str, prefix: str) -> MissingFol
 
 class _Search:
     def __init__(self, client: Client, bucket: str) -> None:
-        self._client, self._bucket, self._listings = client, bucket, 0
+        self._client = client
+        self._bucket = bucket
+        self._listings = 0
 
     async def exists(self, prefix: str) -> bool:
         self._listings += 1
@@ -80,7 +84,8 @@ class _Search:
 
     async def similar(self, prefix: str) -> tuple[str, ...]:
         """Follow each spelling of the segments as deep as folders exist, and append the rest."""
-        parents, names = [""], prefix.split("/")[:-1]
+        parents = [""]
+        names = prefix.split("/")[:-1]
         while names:
             folders = [each for parent in parents for each in await self._spellings(parent, names[0])]
             if not folders:
@@ -92,7 +97,9 @@ class _Search:
 
     async def _spellings(self, parent: str, name: str) -> list[str]:
         """The folders in ``parent`` that have this name in some spelling."""
-        folders, after, folded = list[str](), "", fold(f"{name}/")
+        folders = list[str]()
+        after = ""
+        folded = fold(f"{name}/")
         for _ in range(min(MAX_PAGES, MAX_LISTINGS - self._listings)):
             self._listings += 1
             try:

@@ -32,7 +32,8 @@ class Refusal(CommandFailed):
 
     def __init__(self, error: ClientError, text: str) -> None:
         super().__init__(text)
-        self.status, self.code = error.status, error.code
+        self.status = error.status
+        self.code = error.code
 
 
 class BlockingClient:
@@ -134,7 +135,8 @@ class BlockingClient:
         self, action: str, element: str, users: Sequence[str]
     ) -> dict[str, list[Element]]:
         """:meth:`iam_members` for each ``UserName``, on several connections."""
-        remaining, members = iter(users), dict[str, list[Element]]()
+        remaining = iter(users)
+        members = dict[str, list[Element]]()
 
         async def read_remaining() -> None:
             for user in remaining:

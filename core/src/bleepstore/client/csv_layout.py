@@ -60,7 +60,9 @@ def find_layout(text: str, delimiter: str | None, skip_lines: int | None, *, has
 
 def _table(lines: list[str], delimiter: str, *, find_title: bool) -> tuple[int, list[_Record]]:
     """The number of lines above the header if there is a title, and the records from the header on."""
-    reader, records, line = csv.reader(lines, delimiter=delimiter), [], 0
+    reader = csv.reader(lines, delimiter=delimiter)
+    records = []
+    line = 0
     with suppress(csv.Error):
         for cells in islice(reader, SAMPLE_RECORDS):
             if cells:

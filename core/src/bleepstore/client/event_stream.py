@@ -25,7 +25,8 @@ async def records(
     pieces: AsyncIterable[bytes], on_note: Callable[[str], None] | None = None
 ) -> AsyncIterator[bytes]:
     """The payloads of the ``Records`` events. Raises ClientError for an error, damage, or a missing End."""
-    buffer, ended = bytearray(), False
+    buffer = bytearray()
+    ended = False
     async for piece in pieces:
         buffer += piece
         while message := _take_message(buffer):
@@ -61,7 +62,8 @@ def _take_message(buffer: bytearray) -> tuple[dict[str, str], bytes] | None:
 
 
 def _headers(data: bytes) -> dict[str, str]:
-    headers, at = {}, 0
+    headers = {}
+    at = 0
     while at < len(data):
         name = data[at + 1 : at + 1 + data[at]].decode(errors="replace")
         at += 1 + data[at]

@@ -303,7 +303,8 @@ class _ParsedReply:
     """Collects one reply from the callbacks of httptools."""
 
     def __init__(self, method: str, may_continue: asyncio.Event) -> None:
-        self._method, self._continue = method, may_continue
+        self._method = method
+        self._continue = may_continue
         self.status = 0
         """0 until the head of the final reply is complete."""
         self.reason = b""
@@ -325,7 +326,8 @@ class _ParsedReply:
         """Parse received bytes. ``b""``: the connection has ended."""
         if not data:
             is_framed = "content-length" in self.headers or "transfer-encoding" in self.headers
-            self.is_complete, self.fault = bool(self.status) and not is_framed, "it closed the connection"
+            self.is_complete = bool(self.status) and not is_framed
+            self.fault = "it closed the connection"
             return
         if self._left:  # the parser would copy the bytes
             self.stays_open &= len(data) <= self._left
@@ -338,19 +340,22 @@ class _ParsedReply:
             self._overhead += len(data)
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade):
-            self.fault, self.stays_open = "its reply is not HTTP", False
+            self.fault = "its reply is not HTTP"
+            self.stays_open = False
 
     def on_message_begin(self) -> None:
         if self.status:
             raise ValueError("a second reply")
-        self.reason, self.headers = b"", {}
+        self.reason = b""
+        self.headers = {}
 
     def on_status(self, reason: bytes) -> None:
         self.reason += reason
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if not self.status:  # otherwise it is a trailer
-            key, text = name.decode("latin-1").lower(), header_text(value.strip())
+            key = name.decode("latin-1").lower()
+            text = header_text(value.strip())
             self.headers[key] = f"{self.headers[key]}, {text}" if key in self.headers else text
 
     def on_headers_complete(self) -> None:

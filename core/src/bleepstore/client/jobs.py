@@ -153,7 +153,8 @@ def _pages(bucket: str, keys: Sequence[str]) -> Iterator[list[str]]:
         line = f"{bucket},{quote(key)}\n"
         if len(lines) == MAX_UPLOAD_LINES or size + len(line) > MAX_UPLOAD_BYTES:
             yield lines
-            lines, size = [], 0
+            lines = []
+            size = 0
         lines.append(line)
         size += len(line)
     yield lines

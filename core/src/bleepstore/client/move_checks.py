@@ -62,7 +62,8 @@ async def check_quota(
         content = {"source": source, "keys": pairs, "copy": copy, "existing": existing}
         return await _call(client, bucket, "move-quota", prefix, content)
 
-    result, totals = QuotaCheck(), dict[str, dict[str, Any]]()
+    result = QuotaCheck()
+    totals = dict[str, dict[str, Any]]()
     if not (await ask([])).get("limited"):
         return result
     async for page in pages:
@@ -90,7 +91,8 @@ def _compare(
     """Set the refusal or the concurrency that follows from one quota."""
     has_temporary = quota["temporary"] is not None
     for unit, each in (("objects", int(has_temporary)), ("bytes", quota["temporary"] or 0)):
-        free, needed = quota[f"free_{unit}"], quota[unit] + each
+        free = quota[f"free_{unit}"]
+        needed = quota[unit] + each
         if free is not None and needed > free:
             holder = f"bucket {bucket}" if quota["holder"] == "bucket" else f"account that owns {bucket}"
             reason = ""
@@ -204,18 +206,23 @@ class _Expiring:
     """The files that one rule would delete, either all at once or all later."""
 
     def __init__(self) -> None:
-        self.count, self.key, self.first, self.last = 0, "", "", ""
+        self.count = 0
+        self.key = ""
+        self.first = ""
+        self.last = ""
 
     def add(self, key: str, at: str) -> None:
         if not self.count or at < self.first:
-            self.key, self.first = key, at
+            self.key = key
+            self.first = at
         self.count, self.last = self.count + 1, max(self.last, at)
 
     def warning(self, rule: str) -> str:
         files = self.key if self.count == 1 else f"{counted(self.count, 'file')}, such as {self.key},"
         when = "at once"
         if self.first:
-            first, last = format_time(self.first), format_time(self.last)
+            first = format_time(self.first)
+            last = format_time(self.last)
             when = f"at {first}" if first == last else f"between {first} and {last}"
         return f'At the new place, the lifecycle rule "{rule}" would delete {files} {when}.'
 
@@ -241,7 +248,8 @@ def _chunks(pairs: Iterable[tuple[str, str]]) -> Iterator[list[tuple[str, str]]]
         more = len(json.dumps(pair)) + 2
         if size + more > _MAX_BODY:
             yield chunk
-            chunk, size = [], 0
+            chunk = []
+            size = 0
         chunk.append(pair)
         size += more
     if chunk:

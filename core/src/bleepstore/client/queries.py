@@ -115,7 +115,8 @@ def detect_format(
         return ObjectFormat(
             type=kind, compression=compression, is_array=kind == "json" and content[:1] == b"["
         )
-    charset, is_cut = _CHARSET.search(content_type), max(len(start), len(content)) >= _SAMPLE
+    charset = _CHARSET.search(content_type)
+    is_cut = max(len(start), len(content)) >= _SAMPLE
     certain = encoding or certain_encoding(content, charset[1].lower() if charset else "", is_cut=is_cut)
     encoding = certain or guess_encoding(content)
     text = content.decode(encoding, "replace").removeprefix("\ufeff")

@@ -20,7 +20,8 @@ _ROLE = "arn:aws:iam::000000000000:role/replication"
 """S3 requires a role. BleepStore does not use it."""
 _MAX_ID_START = 240
 """Leaves room for a number in the 255 characters of a rule's id."""
-_MARKERS, _EXISTING = "DeleteMarkerReplication/Status", "ExistingObjectReplication/Status"
+_MARKERS = "DeleteMarkerReplication/Status"
+_EXISTING = "ExistingObjectReplication/Status"
 
 
 class ReplicationRule(NamedTuple):
@@ -66,7 +67,8 @@ class ReplicationRules:
     def add(self, target: str, prefix: str = "") -> ReplicationRule:
         """Add a rule with a new id and the highest priority. It copies existing objects and markers."""
         self.convert()
-        taken, start = {rule.id for rule in self.rules()}, f"to-{target}"[:_MAX_ID_START]
+        taken = {rule.id for rule in self.rules()}
+        start = f"to-{target}"[:_MAX_ID_START]
         ids = (start if number == 1 else f"{start}-{number}" for number in count(1))
         element = Element("Rule")
         for path, text in (

@@ -409,8 +409,10 @@ class S3Calls(ABC):
         while True:
             root = await self.document("GET", _path(bucket, key), query)
             for entry in map(_texts, root.iterfind("{*}Part")):
-                etag, size = entry.get("ETag", "").strip('"'), int(entry.get("Size", 0))
-                number, checksum = int(entry.get("PartNumber", 0)), entry.get("ChecksumCRC64NVME", "")
+                etag = entry.get("ETag", "").strip('"')
+                size = int(entry.get("Size", 0))
+                number = int(entry.get("PartNumber", 0))
+                checksum = entry.get("ChecksumCRC64NVME", "")
                 parts.append(Part(number=number, etag=etag, size=size, crc64nvme=checksum))
             if root.findtext("{*}IsTruncated") != "true":
                 return parts

@@ -78,7 +78,8 @@ class Reply:
 
     async def read(self, limit: int = MAX_DOCUMENT) -> bytes:
         """The whole body. Raises ClientError if it has more than ``limit`` bytes, or is incomplete."""
-        pieces, size = [], 0
+        pieces = []
+        size = 0
         async with self:
             async for piece in self:
                 pieces.append(piece)

@@ -12,7 +12,8 @@ _ADDRESS = re.compile(r"(?:(?:\[([0-9A-Fa-f:.%\w]+)\]|([^\s:/\[\]]*)):)?([0-9]{1
 
 def console_address(settings: Settings) -> tuple[str, int]:
     """Host and port, as for ``server.host`` and ``server.port``. Raises ValueError."""
-    configured, server = settings.console.address, settings.server
+    configured = settings.console.address
+    server = settings.server
     if not configured:
         return server.host, DEFAULT_PORT if server.port else 0
     match = _ADDRESS.fullmatch(configured)

@@ -31,8 +31,10 @@ from bleepstore.settings import ConfigError, Settings
 log = logging.getLogger("bleepstore")
 _T = TypeVar("_T")
 
-DATABASE, OBJECTS = "metadata.db", "objects"
-SQLITE_PATH, RAFT_PATH = "metadata.sqlite.path", "metadata.raft.path"
+DATABASE = "metadata.db"
+OBJECTS = "objects"
+SQLITE_PATH = "metadata.sqlite.path"
+RAFT_PATH = "metadata.raft.path"
 ROOT_DIR = "storage.local.root_dir"
 STORE_ID = "store-id"
 """A file that ``storage.local`` creates in its ``root_dir`` at the first start."""
@@ -173,7 +175,8 @@ def _database_of_earlier_node(settings: Settings, sqlite_path: Path) -> Path | N
 
 def location_warnings(settings: Settings) -> Iterator[str]:
     """A warning if a node of an earlier release does not use ``metadata.sqlite.path``."""
-    sqlite_path, database = _sqlite_path_of_node(settings), database_path(settings)
+    sqlite_path = _sqlite_path_of_node(settings)
+    database = database_path(settings)
     if sqlite_path is None or database is None:
         return
     if os.path.realpath(database) != os.path.realpath(sqlite_path):
@@ -189,7 +192,8 @@ def placed(settings: Settings, at: str, shape: type | None, data: Path | str | N
     Without ``data`` and configuration, the files are in ``bleepstore-data`` below the current folder, and a
     warning names them. Raises ConfigError if the objects exist, but not their database.
     """
-    section, places = settings.sections.get(at), {}
+    section = settings.sections.get(at)
+    places = {}
     if data is None and section is None:
         data = settings.data_dir
     if data is not None:
@@ -307,7 +311,9 @@ def check_writable(settings: Settings) -> None:
             continue
         if os.statvfs(path).f_flag & os.ST_RDONLY:
             return
-        user, status, quoted = f"{os.getuid()}:{os.getgid()}", path.stat(), shlex.quote(str(directory))
+        user = f"{os.getuid()}:{os.getgid()}"
+        status = path.stat()
+        quoted = shlex.quote(str(directory))
         if nearest != directory:
             remedy = f"run `mkdir -p {quoted} && chown {user} {quoted}`"
         elif status.st_uid == os.getuid():
@@ -374,7 +380,8 @@ def note_configured_files(settings: Settings, configuration: Path | None) -> Non
     database = database_path(settings)
     if database is None:
         return
-    note, files = database.parent / CONFIGURED_FILES, configured_files(settings, configuration)
+    note = database.parent / CONFIGURED_FILES
+    files = configured_files(settings, configuration)
     with contextlib.suppress(OSError):
         if not files:
             note.unlink()

@@ -32,7 +32,9 @@ class Expansion:
         self, file: ConfigFile, environ: Mapping[str, str], ignored: Collection[KeyPath] = ()
     ) -> None:
         """``ignored``: sections that are not read, and whose variables can be missing."""
-        self._file, self._environ, self._ignored = file, environ, ignored
+        self._file = file
+        self._environ = environ
+        self._ignored = ignored
         self._references: dict[KeyPath, str] = {}
         self.place = Place((), self._source, file.path.absolute().parent, references=self._references)
         """The place of the whole file."""
@@ -42,7 +44,8 @@ class Expansion:
         """Values that are secrets by the name of their variable or setting, whatever its type is."""
 
     def _source(self, at: KeyPath) -> str:
-        where, reference = self._file.where(at), self.place.reference_at(at)
+        where = self._file.where(at)
+        reference = self.place.reference_at(at)
         return f"{where} ({reference})" if reference else where
 
     def expand(self, value: Any, place: Place) -> Any:
@@ -78,7 +81,8 @@ class Expansion:
     def without_values(self, message: str) -> str:
         """A message of a check or a plugin, with ``${NAME}`` instead of the values of variables."""
         for name, value in sorted(self.values.items(), key=lambda item: -len(item[1])):
-            text, reference = value.strip(), f"${{{name}}}"
+            text = value.strip()
+            reference = f"${{{name}}}"
             if not text:
                 continue
             for quoted in (repr(value), repr(text), f'"{text}"'):

@@ -116,7 +116,8 @@ def _check(
     text = f"{file.name}: {file.path.absolute()} {how}"
     remedy = "move it outside of that folder" if names else "use a place that is apart from that folder"
     if file.name == DATA:
-        text, remedy = f"{directory}: {DATA} {how.replace('is in a bucket of', 'is inside')}", elsewhere
+        text = f"{directory}: {DATA} {how.replace('is in a bucket of', 'is inside')}"
+        remedy = elsewhere
     remedies = [remedy]
     if package is not None:
         remedies.insert(0, _how_to_rename(package))
@@ -165,7 +166,8 @@ class Reach:
     """Finds out whether clients can reach a path, which need not exist."""
 
     def __init__(self, settings: Settings, folder: ServedFolder, *, is_start: bool) -> None:
-        self._folder, self.excluded = folder, folder.exclude
+        self._folder = folder
+        self.excluded = folder.exclude
         section = settings.sections.get(f"storage.{FILES}")
         self._is_excluded = getattr(section, "is_excluded", lambda _: False)  # a restore has no section
         self._is_written = is_start and not folder.read_only
@@ -240,7 +242,9 @@ class Reach:
 
 def _steps(path: Path) -> list[Path]:
     """The links on an absolute path, the folders that it leaves by ``..``, and at last its resolved end."""
-    steps, current, pending = list[Path](), Path("/"), list(reversed(path.parts))
+    steps = list[Path]()
+    current = Path("/")
+    pending = list(reversed(path.parts))
     while pending and len(steps) < MAX_STEPS:
         if (name := pending.pop()) == "..":
             steps.append(current)

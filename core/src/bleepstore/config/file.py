@@ -144,7 +144,8 @@ def read_value(text: str, name: str) -> tuple[Any, dict[KeyPath, int]]:
             value, lines = json.loads(text, object_pairs_hook=without_duplicates), json_lines(text)
         except ValueError:
             file = _yaml(Path(name), text, is_value=True)
-            value, lines = file.tree.get(""), file.lines
+            value = file.tree.get("")
+            lines = file.lines
         _check_decoded(value, lines, name, text)
     except RecursionError:
         raise ConfigError(f"{name}: is nested too deeply") from None
@@ -270,7 +271,8 @@ class _YamlTree:
             key = str(self._loader.construct_object(key_node, deep=True))
             here = (*at, key)
             if key in tree:
-                line, first = key_node.start_mark.line + 1, self.lines[here]
+                line = key_node.start_mark.line + 1
+                first = self.lines[here]
                 message = f"{dotted(here)}: is set twice, first in line {first}; remove one"
                 raise ConfigError(f"{self._path}:{line}: {message}")
             tree[key] = self._inside(value_node, here, key_node)

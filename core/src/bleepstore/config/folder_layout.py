@@ -155,7 +155,9 @@ def _top_names(settings: Settings, directory: Path, folder: ServedFolder) -> tup
     """The user's files and folders at the top that are in no bucket, and whether another one is a bucket."""
     if folder.as_bucket is not None:
         return [], True
-    names, has_bucket, section = list[str](), False, settings.sections[f"storage.{FILES}"]
+    names = list[str]()
+    has_bucket = False
+    section = settings.sections[f"storage.{FILES}"]
     with contextlib.suppress(OSError), os.scandir(folder.path) as entries:
         for entry in entries:
             if entry.name.startswith(MARK) or section.is_excluded(entry.name) or entry.is_symlink():

@@ -174,7 +174,8 @@ class Disabled(HashableValue):
 
 def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
     """Read only ``plugins.disabled``: the other settings depend on the plugins."""
-    at, kind = ("plugins", "disabled"), tuple[str, ...]
+    at = ("plugins", "disabled")
+    kind = tuple[str, ...]
     raw = next(variables(environ, {PREFIX + "PLUGINS_DISABLED": at}, {at: kind}), None)
     file = None
     if raw is None and path is not None:
@@ -262,7 +263,8 @@ def _configuration(
         raw[tuple(name.split("."))] = _raw_value(name, value, COMMAND_LINE)
     _place_store(raw, is_given=ROOT_DIR in overrides)
     of_targets: list[str] = []
-    settings, minio = tree.build(raw), minio_targets(environ, choices.targets, of_targets)
+    settings = tree.build(raw)
+    minio = minio_targets(environ, choices.targets, of_targets)
     of_values = (text for value in raw.values() for text in value.place.warnings)
     warnings += tuple(dict.fromkeys((*of_values, *of_targets)))
 

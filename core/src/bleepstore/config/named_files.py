@@ -42,7 +42,8 @@ def check_files(
     A plugin may create its own files and folders, so its other settings cause only warnings.
     ``with_source``: see :class:`Configuration`.
     """
-    errors, warnings = list[str](), list[str]()
+    errors = list[str]()
+    warnings = list[str]()
     sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
     for at, path in (item for start, section in sections for item in _paths(section, start)):
         is_shared_key = dotted(at) == "auth.key_file" and settings.metadata.engine == "raft"
@@ -75,7 +76,8 @@ def check_files(
 
 def _unusable_certificate(settings: Settings) -> Iterator[str]:
     """A warning, because CI may check a configuration with placeholders."""
-    certificate, key = settings.server.tls.certificate, settings.server.tls.key
+    certificate = settings.server.tls.certificate
+    key = settings.server.tls.key
     if certificate is None or key is None or not (certificate.is_file() and key.is_file()):
         return
     if b"ENCRYPTED" in key.read_bytes():  # OpenSSL would ask for the passphrase

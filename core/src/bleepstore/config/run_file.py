@@ -32,7 +32,8 @@ def run_file(settings: Settings, port: int) -> Iterator[None]:
     if not (named := os.environ.get(VARIABLE)):
         yield
         return
-    path, writer = Path(named), os.getpid()
+    path = Path(named)
+    writer = os.getpid()
     with contextlib.ExitStack() as stack:
         written = None
         try:
@@ -72,7 +73,9 @@ def server_at(address: Mapping[str, Any]) -> ServerSettings:
 
 
 def _document(settings: Settings, port: int) -> dict[str, dict[str, Any]]:
-    server, auth, address = settings.server, settings.auth, address_settings(settings, port)
+    server = settings.server
+    auth = settings.auth
+    address = address_settings(settings, port)
     keys = {"auth.access_key": auth.access_key, "auth.secret_key": auth.secret_key.reveal()}
     return {"address": address, "signing": {**keys, "server.region": server.region}}
 

@@ -129,7 +129,8 @@ def _object(shape: Any, at: str, sections: Mapping[str, type]) -> dict[str, Any]
 
 def _value(kind: Any) -> dict[str, Any]:
     """The schema of a value, which can also be ``${NAME}``."""
-    schema, variable = _written_value(kind), f"^{REFERENCE}$"
+    schema = _written_value(kind)
+    variable = f"^{REFERENCE}$"
     if "enum" in schema:
         return {"anyOf": [schema, {"type": "string", "pattern": variable}]}
     kinds = _types(schema)
@@ -152,7 +153,8 @@ def _written_value(kind: Any) -> dict[str, Any]:
         return {"type": ["integer", "string"]}
     if kind is Duration:
         return {"type": "string", "pattern": f"^([0-9]+(ms|s|m|h|d)|{REFERENCE})$"}
-    origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    arguments = typing.get_args(kind)
     if origin is Mapping:
         if arguments[1] is TargetSettings:  # its settings depend on its type
             return {"type": SECTION}
@@ -213,7 +215,8 @@ def show(settings: Settings) -> str:
 
 def shown_document(settings: Settings, shape: Any = Settings, at: str = "") -> dict[str, Any]:
     """All settings as values of JSON, secrets as ``***``. ``shape`` and ``at`` select a section."""
-    sections, document = {name: type(section) for name, section in settings.sections.items()}, {}
+    sections = {name: type(section) for name, section in settings.sections.items()}
+    document = {}
     for name, kind, _ in _entries(shape, at, sections):
         path = f"{at}.{name}".lstrip(".")
         is_section = is_dataclass(kind)

@@ -78,7 +78,8 @@ def folder_in(content: bytes) -> ServedFolder | None:
     with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
         record = json.loads(content)
         if record["path"].startswith("/") and "\0" not in record["path"]:
-            name, exclude = record.get("as_bucket"), tuple(map(str, record.get("exclude") or ()))
+            name = record.get("as_bucket")
+            exclude = tuple(map(str, record.get("exclude") or ()))
             as_bucket = None if name is None else str(name)
             read_only = record["read_only"] is not False
             lifted = tuple(map(str, record.get("lifted") or ()))
@@ -97,7 +98,8 @@ def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]
 
     A folder that the server did not change stays read-only, whatever the configuration says.
     """
-    recorded, values = recorded_folder(directory), dict[str, Any]()
+    recorded = recorded_folder(directory)
+    values = dict[str, Any]()
     if recorded is None or (settings.storage.backend != FILES and "storage.backend" in settings.sources):
         return values
     if settings.storage.backend != FILES:
@@ -111,7 +113,8 @@ def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]
 
 def check_store(settings: Settings, database: Path) -> ServedFolder:
     """The folder of the settings. Raises ConfigError if it, or this store, is of the wrong kind."""
-    directory, folder = database.parent, configured_folder(settings)
+    directory = database.parent
+    folder = configured_folder(settings)
     if folder is None:
         if is_backup(directory):
             restore = shlex.join(("bleepstore", "restore", "NEW", str(directory)))

@@ -120,7 +120,8 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
     """Convert a value to the type of a field. Raises ConfigError."""
     if isinstance(value, int) and value.bit_length() > MAX_BITS:
         raise place.error("the number is too large")
-    origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    arguments = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType):
         if BucketSettings in arguments:
             return bucket(value, place)
@@ -187,7 +188,8 @@ def what_cannot_be_set(shape: Any) -> str:
 
 
 def _is_settable(kind: Any) -> bool:
-    origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    arguments = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType):
         return all(_is_settable(one) for one in arguments if one is not type(None))
     if origin is tuple:

@@ -170,7 +170,8 @@ class SettingsTree:
             if path in self._shapes:
                 values[item.name] = self._build(self._shapes[path], path, raw)
             elif path == TARGETS and path in raw:
-                targets, place = raw[path].value, raw[path].place
+                targets = raw[path].value
+                place = raw[path].place
                 values[item.name] = read_targets(targets, place, self._targets, complete=self._complete)
             elif path in USER_SETTINGS and path in raw:
                 from bleepstore.config.user_entries import read_setting  # most servers have none

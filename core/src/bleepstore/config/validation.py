@@ -40,7 +40,8 @@ def check_settings(settings: Settings, where: Where) -> None:
 
 
 def _numbers(settings: Settings) -> Iterable[tuple[str, int, int, int]]:
-    server, limits = settings.server, settings.server.limits
+    server = settings.server
+    limits = settings.server.limits
     huge = 1 << 62
     yield "server.port", server.port, 0, 65535
     if server.workers != "auto":
@@ -62,7 +63,8 @@ def _numbers(settings: Settings) -> Iterable[tuple[str, int, int, int]]:
 
 
 def _check_server(settings: Settings, where: Where) -> None:
-    server, tls = settings.server, settings.server.tls
+    server = settings.server
+    tls = settings.server.tls
     if not server.region or not _is_token(server.region):
         # The region is part of the scope of every signature, where slashes separate the parts.
         raise ConfigError(f"{where('server', 'region')}: must be a name without spaces, commas and slashes")

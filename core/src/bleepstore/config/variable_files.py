@@ -57,7 +57,8 @@ class VariableFiles:
 
         Raises ConfigError, without the text of a line.
         """
-        text, assigned = _read(variable, path, COMMENT_LINES), {}
+        text = _read(variable, path, COMMENT_LINES)
+        assigned = {}
         for number, line in enumerate(map(str.strip, text.splitlines()), 1):
             if not line or line.startswith("#"):
                 continue

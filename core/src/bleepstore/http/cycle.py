@@ -428,7 +428,9 @@ class RequestCycle:
 
     def _start(self, message: Message) -> None:
         lines: list[bytes] = []
-        count, length, close = 0, None, False
+        count = 0
+        length = None
+        close = False
         for name, value in message.get("headers", ()):
             if name == b"content-length":
                 length = int(value)

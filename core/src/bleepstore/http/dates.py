@@ -83,7 +83,8 @@ def parse_amz_date(date: str) -> int | None:
     digits = date[:8] + date[9:15]
     if not (digits.isascii() and digits.isdecimal()):
         return None
-    year, rest = int(digits[:4]), [int(digits[i : i + 2]) for i in range(4, 14, 2)]
+    year = int(digits[:4])
+    rest = [int(digits[i : i + 2]) for i in range(4, 14, 2)]
     try:
         return int(datetime(year, *rest, tzinfo=UTC).timestamp()) * 1000  # type: ignore[misc,arg-type]
     except ValueError:

@@ -52,7 +52,8 @@ def read_declared(headers: Mapping[str, str], scheme: Scheme, *, checksums: bool
     md5 = None
     if "content-md5" in headers:
         md5 = _content_md5(headers["content-md5"])
-    algorithm, value = None, None
+    algorithm = None
+    value = None
     trailers = _announced(headers, scheme)
     if checksums:
         algorithm, value = _checksum(headers, trailers)

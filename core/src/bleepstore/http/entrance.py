@@ -54,7 +54,8 @@ def new_exchange(
     x.request_id = request_id()
     x.host_id = host_id
     x.now = services.clock()
-    x.client, x.scheme = client, scheme
+    x.client = client
+    x.scheme = scheme
     x.method = method
     x.raw_path = raw_path.decode("latin-1")
     x.raw_query = raw_query.decode("latin-1")
@@ -104,7 +105,8 @@ async def authenticate(x: Exchange) -> Authentication:
 
 def enter_share(identity: Identity) -> None:
     """Let the work of the current task count for this account and user."""
-    account, user = identity.account, identity.user
+    account = identity.account
+    user = identity.user
     ACCOUNT.set("" if account is None else account.id)
     USER.set("" if user is None else user.id)
 

@@ -99,7 +99,9 @@ class ChunkDecoder:
     def take(self) -> Piece:
         """Return the bytes decoded since the last call."""
         piece = Piece(b"".join(self._views), self._marks)
-        self._views, self._marks, self.size = [], [], 0
+        self._views = []
+        self._marks = []
+        self.size = 0
         return piece
 
     def feed(self, data: bytes) -> None:
@@ -112,7 +114,9 @@ class ChunkDecoder:
 
         Raises S3Error IncompleteBody, InvalidChunkSizeError, MalformedTrailerError, SignatureDoesNotMatch.
         """
-        data, at, end = self._data, self._at, len(self._data)
+        data = self._data
+        at = self._at
+        end = len(self._data)
         view = memoryview(data)
         lines = 0
         while at < end:

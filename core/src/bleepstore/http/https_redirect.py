@@ -69,7 +69,8 @@ async def serve_both(sockets: Sequence[socket], secure: UvicornServer, plain: Uv
 
 
 async def _hand_over(connection: socket, secure: UvicornServer, plain: UvicornServer) -> None:
-    loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    is_readable = asyncio.Event()
     with connection, contextlib.suppress(OSError):  # the client has left or is silent, or TLS has failed
         loop.add_reader(connection, is_readable.set)
         try:

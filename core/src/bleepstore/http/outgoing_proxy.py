@@ -42,7 +42,8 @@ class Proxy:
         rest = parts.path.strip("/") or parts.query or parts.fragment
         if parts.scheme != "http" or not parts.hostname or not port or rest or not url.isprintable():
             raise ValueError(f"expected {_EXPECTED}")
-        self.host, self.port = parts.hostname, port
+        self.host = parts.hostname
+        self.port = port
         self.headers: dict[str, str] = {}
         """The headers of each request that the proxy reads."""
         if parts.username is not None:

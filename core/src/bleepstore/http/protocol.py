@@ -90,7 +90,8 @@ class HttpProtocol(asyncio.Protocol):
         """When the current state (idle, header, lingering) began."""
         self.last_received = now
         """When the last byte was received."""
-        self.unread, self.unread_since = 0, now
+        self.unread = 0
+        self.unread_since = now
         self.timer = self.loop.call_later(state.timeouts.poll_interval, self._check_timeouts)
         state.limit.add(self)
 
@@ -404,7 +405,8 @@ class HttpProtocol(asyncio.Protocol):
         """Whether the client has read nothing of its reply for ``timeouts.reply`` seconds."""
         size = self.transport.get_write_buffer_size()
         if size == 0 or size != self.unread:
-            self.unread, self.unread_since = size, now
+            self.unread = size
+            self.unread_since = now
         return size > 0 and now - self.unread_since > self.state.timeouts.reply
 
     def _check_body_timeout(self, cycle: RequestCycle, now: float) -> None:

@@ -78,7 +78,8 @@ def parse_copy_range(header: str, size: int) -> Span:
             ArgumentName="x-amz-copy-source-range",
             ArgumentValue=header,
         )
-    start, end = int(first), int(last)
+    start = int(first)
+    end = int(last)
     if not start <= end < size:
         raise S3Error(
             "InvalidArgument",

@@ -48,13 +48,15 @@ class Receiver(asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         """Process ``nbytes`` bytes that were read into the buffer."""
-        http, memory = self._http, self._memory
+        http = self._http
+        memory = self._memory
         if not self._in_place:
             http.data_received(bytes(self._shared[:nbytes]))
             return
         http.last_received = http.loop.time()
         if http.ignores_input:
-            self._in_place, self._memory = False, None
+            self._in_place = False
+            self._memory = None
             return
         cycle = http.cycle
         cycle.body_left -= nbytes

@@ -174,7 +174,8 @@ class RequestBody(VerifiedBody):
             await pause(len(message.get("body", b"")))
             return message
 
-        self._receive, self.reserve = slowly, None
+        self._receive = slowly
+        self.reserve = None
 
     # reading
 
@@ -234,7 +235,8 @@ class RequestBody(VerifiedBody):
         self.piece = self.length
         digests = self._begin(self._limit, strict=True)
         decoder = self._decoder()
-        pieces, more = [], True
+        pieces = []
+        more = True
         while more:
             piece, more = await self._gather(decoder)
             pieces.append(piece)
@@ -261,7 +263,8 @@ class RequestBody(VerifiedBody):
             if last:
                 self._end(digests, decoder)
 
-        more, usual = True, self.piece
+        more = True
+        usual = self.piece
         may_grow = usual == Body.piece and (self.length or 0) >= MIN_LONE_BODY  # a backend's own size stays
         while more:
             piece, more = await self._gather(decoder)
@@ -289,7 +292,8 @@ class RequestBody(VerifiedBody):
             return
         decoder = self._decoder()
         running: asyncio.Future[None] | None = None
-        total, more = 0, True
+        total = 0
+        more = True
         while more:
             piece, more = await self._gather(decoder)
             self.received = total = total + len(piece.data)
@@ -377,7 +381,8 @@ class RequestBody(VerifiedBody):
         data, more = await self._pull()
         if not more:
             return Piece(data, []), False
-        parts, size = [data], len(data)
+        parts = [data]
+        size = len(data)
         while more and size < self._piece_size():
             data, more = await self._pull()
             parts.append(data)

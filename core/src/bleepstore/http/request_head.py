@@ -45,7 +45,8 @@ def read_framing(headers: Headers, version: str) -> tuple[int | None, bool]:
 
 def split_target(url: bytes) -> tuple[bytes | None, bytes, bytes]:
     """Host, path and query of a target. Only absolute URLs have a host. Raises S3Error InvalidURI."""
-    target, host = url.partition(b"#")[0], None
+    target = url.partition(b"#")[0]
+    host = None
     if target[:1] != b"/":
         scheme, separator, rest = target.partition(b"://")
         if not separator or scheme.lower() not in (b"http", b"https"):

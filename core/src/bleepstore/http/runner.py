@@ -86,7 +86,8 @@ class RequestRunner:
 
     def _run_round(self) -> Awaitable[None] | None:
         """Run the reads that have arrived. If one has to wait, stop and return the rest of it."""
-        reads, outbox = self._reads, self._outbox
+        reads = self._reads
+        outbox = self._outbox
         try:
             for _ in range(len(reads)):
                 cycle, work, context = reads.popleft()

@@ -30,7 +30,8 @@ def protocol_options(state: ServerState, protocol: type[HttpProtocol] = HttpProt
     class Connection(protocol):  # type: ignore[valid-type,misc]
         def __init__(self, config: Config, server_state: Any, **_: Any) -> None:
             state.app = config.loaded_app
-            state.connections, state.runner.tasks = server_state.connections, server_state.tasks
+            state.connections = server_state.connections
+            state.runner.tasks = server_state.tasks
             super().__init__(state)
 
     # With proxy headers, uvicorn lets each local client choose its address and scheme. See ``forwarded``.
@@ -54,7 +55,8 @@ class UvicornServer(Server):
         config.load()
         config.ssl = tls  # uvicorn 0.34 has no option for a context, and would choose its own ciphers
         super().__init__(config)
-        self._listens, self._stops = asyncio.Event(), asyncio.Event()
+        self._listens = asyncio.Event()
+        self._stops = asyncio.Event()
 
     @contextlib.asynccontextmanager
     async def listening(self, sockets: Sequence[socket.socket]) -> AsyncIterator[None]:

@@ -70,7 +70,9 @@ class Wildcard:
         """Whether the pattern matches the whole ``text``."""
         if self._prefix is not None:
             return text == self._prefix if self._last is None else text.startswith(self._prefix)
-        size, first, last = len(text), self._first, self._last
+        size = len(text)
+        first = self._first
+        last = self._last
         if size < self._min_length or not first.is_at(text, 0):
             return False
         if last is None:
@@ -183,7 +185,8 @@ def _end_by_bits(piece: str, text: str, at: int, end: int) -> int:
         return -1
     if "?" not in piece and (near := text.find(piece, at, min(at + 4 * MAX_SHORT, end))) >= 0:
         return near + len(piece)
-    bits, places = _places(text), -1
+    bits = _places(text)
+    places = -1
     for offset, character in enumerate(piece):
         if character != "?":
             row = bits.get(character, 0) >> (at + offset)
@@ -235,7 +238,8 @@ class Names:
 
     def _reached(self, pattern: Wildcard) -> int:
         """The gaps after the matching names."""
-        places, inside = self._starts, self._rows["?"]
+        places = self._starts
+        inside = self._rows["?"]
         for character in pattern.text:
             if character == "*":
                 places |= ((places & inside) + inside) ^ inside  # the carry runs to the end of each name

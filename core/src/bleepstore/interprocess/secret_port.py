@@ -35,7 +35,9 @@ class SecretPort:
 
     def __init__(self, path: Path, protocol: Callable[[], asyncio.Protocol]) -> None:
         """It replaces the file of a dead server. Raises OSError."""
-        self._loop, self._protocol, self._secret = asyncio.get_running_loop(), protocol, os.urandom(2 * HALF)
+        self._loop = asyncio.get_running_loop()
+        self._protocol = protocol
+        self._secret = os.urandom(2 * HALF)
         self._unproven: list[asyncio.Task[None]] = []
         with contextlib.ExitStack() as stack:
             self._listening = stack.enter_context(socket.create_server((_HOST, 0)))
@@ -103,7 +105,8 @@ def _read(path: Path) -> tuple[int, bytes]:
 
 async def _expect(connection: socket.socket, half: bytes) -> None:
     """Raises OSError unless the other side sends these bytes in time. It reads no further ones."""
-    received, loop = b"", asyncio.get_running_loop()
+    received = b""
+    loop = asyncio.get_running_loop()
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     async with asyncio.timeout(PROOF_TIMEOUT):
         while len(received) < HALF and (piece := await loop.sock_recv(connection, HALF - len(received))):

@@ -159,7 +159,9 @@ def _start_time_on_windows(pid: int) -> int:
 
     from bleepstore.storage._windows_calls import Handle, library
 
-    kernel, query_and_wait, is_running = library("kernel32"), 0x101000, 0x102
+    kernel = library("kernel32")
+    query_and_wait = 0x101000
+    is_running = 0x102
     if not (process := Handle(kernel.OpenProcess(query_and_wait, False, pid))):
         return -1
     times = [c_uint64() for _ in range(4)]
@@ -385,7 +387,8 @@ class _WindowsSelector(selectors.SelectSelector):
 
         from bleepstore.storage._windows_calls import check, library
 
-        keys, sets = {key.fd: key for key in self.get_map().values()}, []
+        keys = {key.fd: key for key in self.get_map().values()}
+        sets = []
         # The third set reports the connections that failed.
         for event in (selectors.EVENT_READ, selectors.EVENT_WRITE, selectors.EVENT_WRITE):
             sockets = [number for number, key in keys.items() if key.events & event]

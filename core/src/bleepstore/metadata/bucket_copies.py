@@ -23,7 +23,8 @@ from bleepstore.metadata.records import BucketRecord, ChangedKey, Listing
 HIDDEN = "@"
 COPY_OF = "copy-of"
 """The document of a snapshot or a fork: the fields of :class:`CopyOf` as a JSON object."""
-SNAPSHOT, FORK = "snapshot", "fork"
+SNAPSHOT = "snapshot"
+FORK = "fork"
 MAX_SNAPSHOTS = 100
 """Maximum number of snapshots of one bucket."""
 MAX_RUNNING = 4

@@ -238,14 +238,16 @@ def _write_mapping(value: Mapping[Any, Any], out: bytearray) -> None:
 
 
 def _record_writer(cls: type) -> Callable[[Any, bytearray], None]:
-    read, total = attrgetter(*FIELDS[cls]), len(FIELDS[cls])
+    read = attrgetter(*FIELDS[cls])
+    total = len(FIELDS[cls])
     defaults = list(takewhile(lambda default: default is not MISSING, map(_default, reversed(fields(cls)))))
     head = bytearray(b"R")
     _write_str(cls.__name__, head)
     heads = [bytes(head + _U32.pack(count)) for count in range(total + 1)]
 
     def write(value: Any, out: bytearray) -> None:
-        items, count = read(value), total
+        items = read(value)
+        count = total
         for default in defaults:
             item = items[count - 1]
             if item is not default and item != default:

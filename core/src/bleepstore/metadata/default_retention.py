@@ -13,9 +13,11 @@ from bleepstore.metadata.records import Lock
 
 OBJECT_LOCK = "object-lock"
 """Name of the bucket document that turns object lock on. It is never removed."""
-GOVERNANCE, COMPLIANCE = "GOVERNANCE", "COMPLIANCE"
+GOVERNANCE = "GOVERNANCE"
+COMPLIANCE = "COMPLIANCE"
 MODES = (GOVERNANCE, COMPLIANCE)
-DAYS, YEARS = "Days", "Years"
+DAYS = "Days"
+YEARS = "Years"
 _DAY = 24 * 60 * 60 * 1000
 _EPOCH = date(1970, 1, 1)
 

@@ -45,7 +45,8 @@ async def snapshots_by_bucket(
     """The usage by the name of the source. It may also have other buckets than these."""
     if not buckets:
         return defaultdict(SnapshotUsage)
-    first, end = min(bucket.name for bucket in buckets), max(f"{bucket.name}A" for bucket in buckets)
+    first = min(bucket.name for bucket in buckets)
+    end = max(f"{bucket.name}A" for bucket in buckets)
     snapshots = []
     async for bucket in hidden_buckets(metadata, after=first):
         if bucket.name >= end:  # ``A`` is the character after ``@``

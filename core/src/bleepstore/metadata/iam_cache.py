@@ -23,5 +23,6 @@ class IamCache(Generic[K, V]):
         """Get them before a read, and add its result to them. So a result that is outdated is discarded."""
         seq = metadata.iam_seq
         if seq is None or seq != self._seq or len(self._entries) >= self._max_size:
-            self._entries, self._seq = {}, seq
+            self._entries = {}
+            self._seq = seq
         return self._entries

@@ -12,16 +12,18 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-NEW, PREPARING, SUSPENDED, READY, ACTIVE, PAUSED = (
-    "New",
-    "Preparing",
-    "Suspended",
-    "Ready",
-    "Active",
-    "Paused",
-)
-COMPLETING, CANCELLING, FAILING = "Completing", "Cancelling", "Failing"
-COMPLETE, CANCELLED, FAILED = "Complete", "Cancelled", "Failed"
+NEW = "New"
+PREPARING = "Preparing"
+SUSPENDED = "Suspended"
+READY = "Ready"
+ACTIVE = "Active"
+PAUSED = "Paused"
+COMPLETING = "Completing"
+CANCELLING = "Cancelling"
+FAILING = "Failing"
+COMPLETE = "Complete"
+CANCELLED = "Cancelled"
+FAILED = "Failed"
 ENDS = {COMPLETING: COMPLETE, CANCELLING: CANCELLED, FAILING: FAILED}
 """The statuses in which a job writes its report, and the final status that follows each."""
 RUNNABLE = (READY, ACTIVE, PAUSED)
@@ -186,7 +188,9 @@ class JobReads(ABC):
         """
         open_ids, sizes = {job.id for job in await self.queue((), owner)}, []
         for job in reversed(await self.of_owner(owner, (), before=None, limit=_ALL)):
-            size, after, is_open = JOB_BYTES + len(job.request) + len(job.tags), 0, job.id in open_ids
+            size = JOB_BYTES + len(job.request) + len(job.tags)
+            after = 0
+            is_open = job.id in open_ids
             while (open_tasks or not is_open) and (
                 tasks := await self.tasks(job.seq, after=after, limit=1000)
             ):

@@ -310,7 +310,8 @@ def _rule(rule: LifecycleRule) -> ParsedLifecycleRule:
     filtered = rule.filter or LifecycleRuleFilter(prefix=rule.prefix)
     both = filtered.and_ or filtered
     tags = filtered.and_.tags if filtered.and_ else (filtered.tag,) if filtered.tag else ()
-    expiration, old = rule.expiration, rule.noncurrent_version_expiration
+    expiration = rule.expiration
+    old = rule.noncurrent_version_expiration
     abort = rule.abort_incomplete_multipart_upload
     return ParsedLifecycleRule(
         id=rule.id or "",

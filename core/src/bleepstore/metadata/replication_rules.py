@@ -104,7 +104,8 @@ def rule_of(rule: shapes.ReplicationRule) -> ParsedReplicationRule:
     destination = rule.destination or shapes.Destination()
     criteria = rule.source_selection_criteria or shapes.SourceSelectionCriteria()
     conditions = rule.filter or shapes.ReplicationRuleFilter(prefix=rule.prefix)
-    several, encryption = conditions.and_, destination.encryption_configuration
+    several = conditions.and_
+    encryption = destination.encryption_configuration
     tags = several.tags if several is not None else filter(None, (conditions.tag,))
     return ParsedReplicationRule(
         id=rule.id or "",

@@ -66,7 +66,8 @@ search can be left out."""
 
 async def search_slices(search: Search, read: ReadSlice, after: str, seconds: float) -> FoundObjects:
     """Read slices until the search is complete, has enough objects, or has taken ``seconds``."""
-    found, end = list[FoundObject](), monotonic() + seconds
+    found = list[FoundObject]()
+    end = monotonic() + seconds
     while True:
         is_full = len(found) == search.limit
         matches, position = await read(after, found[-1] if is_full else None)

@@ -11,7 +11,8 @@ from bleepstore.metrics import MetricFamily
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
 from bleepstore.terminal import format_duration, format_time
 
-MINUTE, HOUR = 60_000, 3_600_000
+MINUTE = 60_000
+HOUR = 3_600_000
 
 
 class Target:
@@ -19,7 +20,8 @@ class Target:
 
     def __init__(self, place: str, nodes: Sequence[NodeStatus], runs: Sequence[BackupRun]) -> None:
         """``runs``: those that count, oldest first."""
-        self.place, self._nodes = place, nodes
+        self.place = place
+        self._nodes = nodes
         self._schedules = {node.node: one for node in nodes if (one := _schedule_for(place, node))}
         self.schedule = max(self._schedules.values(), key=lambda schedule: schedule.every)
         runs = [run for run in runs if run.place == place]
@@ -129,7 +131,8 @@ class Target:
 
     def document(self) -> Json:
         """The member ``target`` of ``protection`` in GetStatus."""
-        saved, running = self.saved, self.running
+        saved = self.saved
+        running = self.running
         sent = max(schedule.sent_bytes for schedule in self._schedules.values())
         next_run = max(schedule.next_run for schedule in self._schedules.values())
         return {

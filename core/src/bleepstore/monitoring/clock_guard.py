@@ -185,7 +185,8 @@ async def record_jump(services: Services) -> None:
 def _problem(record: ClockRecord, now: int) -> Problem:
     confirm = "run `bleepstore admin confirm-clock`"
     if record.is_jump(now):
-        jump, way = format_duration(abs(now - record.time) / 1000), "after" if now > record.time else "before"
+        jump = format_duration(abs(now - record.time) / 1000)
+        way = "after" if now > record.time else "before"
         cause = (
             f"the clock shows {format_time(now)}, which is {jump} {way} the last time that the store knows "
             f"({format_time(record.time)})"

@@ -43,7 +43,8 @@ class _Failure:
     def __init__(self, problem: Problem, *, is_of_store: bool) -> None:
         self.problem = problem
         self.is_of_store = is_of_store
-        self.shown_at, self.ends_at = inf, inf
+        self.shown_at = inf
+        self.ends_at = inf
         self.holds: float | None = None
         """A task counts as mended this many seconds after its last failure."""
         self.crashes = 0

@@ -21,7 +21,10 @@ from bleepstore.optional.parts import FEATURES
 from bleepstore.problems import BackupRun
 from bleepstore.settings import Settings
 
-PROGRAM, DIRECTORY, BACKUP, URL = "bleepstore", "DIR", "BACKUP", "URL"
+PROGRAM = "bleepstore"
+DIRECTORY = "DIR"
+BACKUP = "BACKUP"
+URL = "URL"
 STORE_COMMANDS = {
     **dict.fromkeys(("serve", "status", "scrub", "rekey", "key rotate", "rescan", "compact"), 0),
     **dict.fromkeys(("disks", "disks list", "cluster status", "cluster join", "cluster restart-log"), 0),
@@ -72,7 +75,8 @@ class PrintedCommands:
         is_in_file = all(source != "command line" and source not in os.environ for source in sources)
         endpoint = "" if is_in_file else settings.server.url
         backup, target = _last_backups(runs)
-        section, is_node = settings.sections.get("backup"), settings.metadata.engine != "sqlite"
+        section = settings.sections.get("backup")
+        is_node = settings.metadata.engine != "sqlite"
         if key_file is None and (is_node or ":" not in settings.sources.get("backup.key_file", "")):
             key_file = getattr(section, "key_file", None)
         configured = str(getattr(section, "to", None) or "")
@@ -123,7 +127,8 @@ class PrintedCommands:
         if words[0] in SERVER_COMMANDS:
             return [*words, *config, *(("--endpoint", self.endpoint) if self.endpoint else ())]
         length = 2 if " ".join(words[:2]) in STORE_COMMANDS else 1
-        name, rest = words[:length], words[length:]
+        name = words[:length]
+        rest = words[length:]
         needed = STORE_COMMANDS.get(" ".join(name))
         given = len(list(takewhile(lambda word: not word.startswith("-"), rest)))
         if needed is None or given < needed:  # it is only mentioned

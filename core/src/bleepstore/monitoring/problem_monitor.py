@@ -37,7 +37,8 @@ ROUND_TIMEOUT = 25.0
 """Seconds for which a request waits for a new round."""
 MAX_AGE = 60.0
 """Seconds after which the last round is too old to be trusted."""
-STORAGE, METADATA = "storage-unavailable", "metadata-unavailable"
+STORAGE = "storage-unavailable"
+METADATA = "metadata-unavailable"
 LAST_ALERT = "last alert"
 """The area of the shared memory with the time of the last alert, and the reason if it did not arrive."""
 NO_ROUND = Problem(
@@ -132,7 +133,8 @@ class ProblemMonitor:
             self._logged = {(node.node, one.id): one for node in last.nodes for one in node.problems}
             self._since = {problem.id: problem.since for problem in last.nodes[0].problems}
         # A single server first answers its first requests. The readiness of a node depends on the list.
-        begun, due = 0.0, monotonic() + (0 if services.metadata.replicated else POLL_INTERVAL)
+        begun = 0.0
+        due = monotonic() + (0 if services.metadata.replicated else POLL_INTERVAL)
         while True:
             self._wake.clear()
             if monotonic() >= due or self._shared.time(ASKED) > begun:
@@ -258,7 +260,8 @@ class ProblemMonitor:
         try:
             await self._services.metadata.check()
         except (MetadataBusy, MetadataUnavailable) as fault:
-            text, remedy = f"Requests fail: {fault}.", "Read the cause in the log of the server."
+            text = f"Requests fail: {fault}."
+            remedy = "Read the cause in the log of the server."
             return (
                 Problem(kind=METADATA, severity="critical", text=text, remedy=remedy, fails_requests=True),
             )

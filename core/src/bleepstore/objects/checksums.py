@@ -203,7 +203,8 @@ def combine(algorithm: str, parts: Sequence[tuple[str, int]]) -> str:
 
 async def combine_in_turns(algorithm: str, spans: Sequence[tuple[str, int]]) -> str:
     """:func:`combine`, with pauses in which other requests can run."""
-    value, size = combine(algorithm, spans[:GROUP_SIZE]), 0
+    value = combine(algorithm, spans[:GROUP_SIZE])
+    size = 0
     for at in range(GROUP_SIZE, len(spans), GROUP_SIZE):
         await next_turn()
         size += sum(length for _, length in spans[at - GROUP_SIZE : at])

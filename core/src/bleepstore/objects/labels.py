@@ -52,7 +52,8 @@ def target_of_write(write: NewObject | NewPart, encryption: Encryption | None) -
     """:func:`labelled_target` for the body of an object or a part."""
     if isinstance(write, NewObject):
         return labelled_target(write.bucket.name, write.key, write.attributes, encryption)
-    upload, part = write.upload, Part(write.upload.id, write.number)
+    upload = write.upload
+    part = Part(write.upload.id, write.number)
     return labelled_target(write.bucket.name, upload.key, upload.properties.attributes, encryption, part)
 
 
@@ -92,7 +93,8 @@ def _encryption_field(encryption: Encryption) -> str:
     field = f"{encryption.algorithm},{encryption.cipher},{encryption.data_key or ''}"
     if not encryption.hides_md5:
         return field
-    context, kms_key = encryption.context or "", encryption.kms_key or ""
+    context = encryption.context or ""
+    kms_key = encryption.kms_key or ""
     return (
         f"{field},{encryption.salt or ''},{encryption.key_check or ''},"
         f"{context if len(context) <= MAX_CONTEXT else UNKNOWN_CONTEXT},"

@@ -124,7 +124,8 @@ class LocalObjects(ObjectStore):
         """Keys of SSE-S3 for new objects, by bucket, whether they get its default, and whether it has a rule.
         A request may have loaded its bucket before the rule was set."""
         if keys is not None:
-            self.keyring, self.encrypts_all = keys.keyring, keys.encrypts_all
+            self.keyring = keys.keyring
+            self.encrypts_all = keys.encrypts_all
 
     @property
     def renames(self) -> bool:
@@ -147,7 +148,8 @@ class LocalObjects(ObjectStore):
         body.require_checksum(algorithm)
         extra = checksummer(DEFAULT_ALGORITHM) if default else None
         key = await self._key_of_write(target)
-        name, staged = self.storage.new_name(self._new_id()), None
+        name = self.storage.new_name(self._new_id())
+        staged = None
         if body.length is not None and body.length <= self._inline_limit and self._takes_inline(target):
             pieces = [piece async for piece in body]
             data = pieces[0] if len(pieces) == 1 else b"".join(pieces)
@@ -338,7 +340,8 @@ class LocalObjects(ObjectStore):
         if isinstance(target, NewPart):
             encryption = target.upload.properties.attributes.encryption
             return None if encryption is None else await self._unlock(encryption, target.customer_key)
-        bucket, requested = target.bucket, target.attributes.encryption
+        bucket = target.bucket
+        requested = target.attributes.encryption
         if requested is None and not self.encrypts_all and ENCRYPTION not in bucket.documents:
             return None
         keys = self._write_keys.entries(self.metadata)

@@ -32,7 +32,8 @@ async def rekey_version(
     try:
         with objects.metadata.reading():
             for start in range(0, record.size, MAX_BLOB_BYTES):
-                name, length = _new_name(objects, record, new_id()), min(MAX_BLOB_BYTES, record.size - start)
+                name = _new_name(objects, record, new_id())
+                length = min(MAX_BLOB_BYTES, record.size - start)
                 blobs.append((name, length))
                 async with aclosing(objects.read(record, start, length)) as pieces:
                     if record.inline:

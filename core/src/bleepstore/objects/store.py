@@ -263,7 +263,8 @@ class ObjectStore(ABC):
             replaced, objects = (0, 1) if old is None else (old.size, 0)
         else:
             parts = await self.metadata.parts(target.upload.segments, after=target.number - 1, limit=1)
-            replaced, objects = sum(part.size for part in parts if part.number == target.number), 0
+            replaced = sum(part.size for part in parts if part.number == target.number)
+            objects = 0
         for one in used:
             one.check(objects, size - replaced)
 

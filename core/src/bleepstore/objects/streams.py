@@ -59,9 +59,11 @@ async def open_segments(
 
 def clipped(segments: Sequence[Segment], start: int, length: int) -> list[Segment]:
     """The segments that cover exactly ``length`` bytes from ``start``."""
-    covering, end = [], start + length
+    covering = []
+    end = start + length
     for segment in segments:
-        first, last = max(start, 0), min(end, segment.length)
+        first = max(start, 0)
+        last = min(end, segment.length)
         if first < last:
             covering.append(replace(segment, offset=segment.offset + first, length=last - first))
         start, end = start - segment.length, end - segment.length

@@ -32,7 +32,8 @@ def install_command(part: Part, quote: str = "") -> str:
     tool = tool_record()
     if tool is not None:
         return _tool_command(tool, extra=part.extra, quote=quote)
-    origin, core = _origin("bleepstore"), _origin("bleepstore-core")
+    origin = _origin("bleepstore")
+    core = _origin("bleepstore-core")
     folder = f"plugins/{part.package.removeprefix('bleepstore-')}"
     pinned = f"{part.package}=={__version__}"  # another version would replace the core
     if _has_source(origin):

@@ -66,8 +66,11 @@ REQUESTER_PAYS = "requester-pays"
 """Name of a bucket document that exists only if requesters pay."""
 
 # Python 3.11 needs 0.1 us to get a member of an enum, and a request needs a dozen.
-_LOAD_NOTHING, _LOAD_BUCKET, _LOAD_UPLOAD = Load.NOTHING, Load.BUCKET, Load.UPLOAD
-_LOAD_OBJECT, _LOAD_DATA = Load.OBJECT, Load.OBJECT_DATA
+_LOAD_NOTHING = Load.NOTHING
+_LOAD_BUCKET = Load.BUCKET
+_LOAD_UPLOAD = Load.UPLOAD
+_LOAD_OBJECT = Load.OBJECT
+_LOAD_DATA = Load.OBJECT_DATA
 _ALLOW = Decision.ALLOW
 
 
@@ -79,7 +82,9 @@ async def load(x: Exchange) -> None:
 
     Raises S3Error NoSuchBucket, AccessDenied (``x-amz-expected-bucket-owner`` is another account).
     """
-    name, loads, metadata = x.bucket_name, x.operation.loads, x.services.metadata
+    name = x.bucket_name
+    loads = x.operation.loads
+    metadata = x.services.metadata
     if loads is _LOAD_NOTHING:
         return
     assert name is not None
@@ -120,7 +125,8 @@ async def authorize(x: Exchange) -> None:
     Operations with ``per_key`` have their keys in the body, and call :func:`authorize_key` for each.
     PostObject sets ``x.key`` to the key of its form and calls this function again.
     """
-    operation, bucket = x.operation, x.bucket
+    operation = x.operation
+    bucket = x.bucket
     if bucket is not None and REQUESTER_PAYS in bucket.documents:
         check_payer(x, bucket)
     if operation.per_key and x.key is None:
@@ -167,7 +173,10 @@ async def _authorize_part(x: Exchange) -> None:
     """Authorize GetPart as a read of the version that its upload has created, or will create."""
     if "uploadId" not in x.query:
         raise invalid_argument("GetPart (?part) needs uploadId and partNumber.", "uploadId", "")
-    bucket, upload, record, metadata = x.loaded_bucket, x.upload, x.object, x.services.metadata
+    bucket = x.loaded_bucket
+    upload = x.upload
+    record = x.object
+    metadata = x.services.metadata
     pending = upload if upload is not None and upload.completed is None else None
     version = None if record is None else record.version
     if version is None and VERSIONING in bucket.documents:
@@ -306,7 +315,8 @@ async def _missing(
 
 async def load_source(x: Exchange) -> CopySource:
     """Find the copy source, authorize the request for it, and set ``x.source``. Raises S3Error."""
-    permission, metadata = x.operation.source, x.services.metadata
+    permission = x.operation.source
+    metadata = x.services.metadata
     assert permission is not None
     header = x.headers.get("x-amz-copy-source", "")
     address = await _in_dialect(x, parse_copy_source(header))
@@ -466,9 +476,15 @@ async def _allowed(
     """Ask the authorizers. If the result is ``False``, ``x.refusal`` has the reason."""
     access = object.__new__(Access)  # three times as fast as a call with keywords
     access.identity = identity = x.authentication.identity
-    access.permission, access.exchange, access.facts = permission, x, facts
-    access.bucket, access.object, access.upload = bucket, record, upload
-    access.key, access.version, access.key_prefix = key, version, None
+    access.permission = permission
+    access.exchange = x
+    access.facts = facts
+    access.bucket = bucket
+    access.object = record
+    access.upload = upload
+    access.key = key
+    access.version = version
+    access.key_prefix = None
     access.rule = ""
     if identity.user is not None:
         assert x.services.users is not None

@@ -50,7 +50,8 @@ async def copy_reply(x: Exchange, copy: Callable[[Exchange, CopySource], Awaitab
 
 async def _copy(x: Exchange, copy: Callable[[Exchange, CopySource], Awaitable[Reply]]) -> Reply:
     clock = asyncio.get_running_loop().time
-    until, attempts = clock() + RETRY_SECONDS, 0
+    until = clock() + RETRY_SECONDS
+    attempts = 0
     while attempts < MAX_ATTEMPTS or clock() < until:
         attempts += 1
         source = x.source
@@ -107,7 +108,8 @@ async def read_source(
     x: Exchange, record: ObjectRecord, span: Span, target: NewObject | NewPart, algorithm: str
 ) -> tuple[str, Checksum, Received | None]:
     """The ETag and the checksum of a copy, and its bytes if they had to be written again."""
-    objects, customer_key = x.services.objects, key_of_source(x, record)
+    objects = x.services.objects
+    customer_key = key_of_source(x, record)
     if objects.copies_unread(record, target):
         return *await _digests(x, record, span, algorithm), None
     received = await objects.receive_copy(
@@ -119,10 +121,12 @@ async def read_source(
 
 async def _digests(x: Exchange, record: ObjectRecord, span: Span, algorithm: str) -> tuple[str, Checksum]:
     """The MD5 (hex) and the checksum of a span. The data are read only if these are not known."""
-    stored, whole = record.properties.attributes.checksum, span == Span(0, record.size) and not record.parts
+    stored = record.properties.attributes.checksum
+    whole = span == Span(0, record.size) and not record.parts
     if whole and stored is not None and (stored.algorithm, stored.type) == (algorithm, FULL_OBJECT):
         return record.etag, stored
-    md5, checksum = hashlib.md5(usedforsecurity=False), checksummer(algorithm)
+    md5 = hashlib.md5(usedforsecurity=False)
+    checksum = checksummer(algorithm)
 
     def absorb(piece: bytes) -> None:
         md5.update(piece)
@@ -133,7 +137,8 @@ async def _digests(x: Exchange, record: ObjectRecord, span: Span, algorithm: str
         absorb(body)
     else:
         # A thread hashes one piece while the next one is read.
-        loop, running = asyncio.get_running_loop(), None
+        loop = asyncio.get_running_loop()
+        running = None
         try:
             async for piece in body:
                 if running is not None:

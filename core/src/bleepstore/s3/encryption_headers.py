@@ -41,7 +41,8 @@ def requested_encryption(x: Exchange) -> tuple[Encryption | None, CustomerKey | 
     if not headers.keys().isdisjoint(CUSTOMER) and ALGORITHM in headers:
         message = "Server Side Encryption with Customer provided key is incompatible with the encryption "
         raise invalid_argument(f"{message}method specified", ALGORITHM, headers[ALGORITHM])
-    requested, key = _server_side(headers), customer_key(x)
+    requested = _server_side(headers)
+    key = customer_key(x)
     return (requested, None) if key is None else (key.new_encryption(), key)
 
 
@@ -135,7 +136,8 @@ def key_of_source(x: Exchange, record: ObjectRecord) -> CustomerKey | None:
 
 def key_of_upload(x: Exchange, upload: UploadRecord, *, required: bool = True) -> CustomerKey | None:
     """The key of an SSE-C upload. Raises S3Error if the headers do not fit the upload."""
-    key, encryption = customer_key(x), upload.properties.attributes.encryption
+    key = customer_key(x)
+    encryption = upload.properties.attributes.encryption
     if encryption is None or encryption.algorithm != SSE_C:
         if key is not None:
             message = "The multipart upload was not initiated with a customer provided key. Subsequent "

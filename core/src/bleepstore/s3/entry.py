@@ -167,7 +167,8 @@ class S3Entry:
     async def _serve(
         self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter
     ) -> None:
-        started, whole = perf_counter(), False
+        started = perf_counter()
+        whole = False
         reply = await self._reply_to(answer, x, pairs, receive)
         try:
             await self._write(writer, x, reply)
@@ -255,7 +256,8 @@ class S3Entry:
         # One check for all values is fast. Printable text cannot end a line and so add headers.
         if headers and not "".join(headers.values()).isprintable():
             _check_header_values(headers)
-        text, spelling = f"x-amz-request-id: {request_id}\r\n{self._id2_line}", S3_SPELLING.get
+        text = f"x-amz-request-id: {request_id}\r\n{self._id2_line}"
+        spelling = S3_SPELLING.get
         for name, value in headers.items():
             text += f"{spelling(name, name)}: {value}\r\n"
         try:
@@ -278,7 +280,8 @@ def _content_length(method: str, reply: Reply) -> int | None:
 def _log_aborted(x: Exchange, error: Exception) -> None:
     """Log an aborted reply: in one line if the storage failed, otherwise with a traceback."""
     note_fault(error, x)
-    text, unexpected = f"{type(error).__name__}: {error}", not isinstance(error, StorageFault)
+    text = f"{type(error).__name__}: {error}"
+    unexpected = not isinstance(error, StorageFault)
     log.error("aborted the reply to request %s: %s", x.request_id, text, exc_info=unexpected)
 
 

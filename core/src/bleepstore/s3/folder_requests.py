@@ -42,7 +42,8 @@ async def load_with_new_folder(x: Exchange) -> None:
 async def authorize_before_refresh(x: Exchange) -> None:
     """Call :func:`authorize`, unless a missing row may still be created from its file. Raises S3Error."""
     is_missing = x.object is None and x.operation.loads in _OF_OBJECTS
-    permission, version = x.operation.permission, x.query.get("versionId")
+    permission = x.operation.permission
+    version = x.query.get("versionId")
     if not (is_missing and await _may_refresh(x, permission, x.loaded_bucket, x.key or "", version, None)):
         await authorize(x)
 
@@ -52,7 +53,9 @@ async def refresh(x: Exchange) -> bool:
 
     Returns whether the row has changed or is missing. The request is then loaded and authorized again.
     """
-    operation, objects, row = x.operation, _objects(x), x.object
+    operation = x.operation
+    objects = _objects(x)
+    row = x.object
     if operation.loads in _OF_OBJECTS:
         # A plain GET notices a change when it opens the file, unless it looks like a chmod. The checksum then
         # shows the edit, but before the reply only if a small file is read as a whole.
@@ -82,7 +85,8 @@ async def _refresh_bucket(x: Exchange, name: str) -> None:
 
 async def _refresh_source(x: Exchange, permission: Permission) -> None:
     """Update the rows that ``load_source`` will read. It tries a ``+`` as a space first."""
-    header, metadata = x.headers.get("x-amz-copy-source", ""), x.services.metadata
+    header = x.headers.get("x-amz-copy-source", "")
+    metadata = x.services.metadata
     for literal_plus in (False, True) if "+" in header else (False,):
         source = parse_copy_source(header, literal_plus=literal_plus)
         key = stored_key(x.services.dialect, source.key)
@@ -101,7 +105,8 @@ async def current_row(
     x: Exchange, key: str, permission: Permission | None, version: str | None = None
 ) -> ObjectRecord | None:
     """The row of a key, compared with its file if the caller has ``permission`` or needs none."""
-    bucket, metadata = x.loaded_bucket, x.services.metadata
+    bucket = x.loaded_bucket
+    metadata = x.services.metadata
     _, row = await metadata.object(bucket.name, key, version)
     may_refresh = permission is None or await _may_refresh(x, permission, bucket, key, version, row)
     if may_refresh and await _objects(x).refresh(bucket, key, row):
@@ -126,7 +131,8 @@ async def _may_refresh(
     check_payer(x, bucket)
     if await may(x, permission, key, row, version, bucket=bucket):
         return True
-    refusal, folder = denied(x), _objects(x).folder
+    refusal = denied(x)
+    folder = _objects(x).folder
     # A caller who may list would get 404 for the missing row.
     may_know = row is None and await may_list(x, bucket, key)
     if may_know and await folder.stat(folder.name_of(bucket.name, key)) is not None:

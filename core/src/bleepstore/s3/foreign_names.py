@@ -17,13 +17,18 @@ from bleepstore.exchange import Exchange
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.s3.replica_protocol import REPLICA
 
-AWS, MINIO, TIGRIS = "S3", "MinIO", "Tigris"
-MINIO_PREFIX, TIGRIS_PREFIX = "x-minio-", "x-tigris-"
+AWS = "S3"
+MINIO = "MinIO"
+TIGRIS = "Tigris"
+MINIO_PREFIX = "x-minio-"
+TIGRIS_PREFIX = "x-tigris-"
 SNOWBALL = "x-amz-meta-snowball-auto-extract"
 REPLICATION_STATUS = "x-amz-replication-status"
 RENAME_SOURCE = "x-amz-rename-source"
-FORCE_CREATE, FORCE_DELETE = "x-minio-force-create", "x-minio-force-delete"
-PUBLIC_LISTING, STORAGE_CLASS = "x-amz-acl-public-list-objects-enabled", "x-amz-storage-class"
+FORCE_CREATE = "x-minio-force-create"
+FORCE_DELETE = "x-minio-force-delete"
+PUBLIC_LISTING = "x-amz-acl-public-list-objects-enabled"
+STORAGE_CLASS = "x-amz-storage-class"
 CONSISTENT = frozenset({"x-tigris-cas", "x-tigris-consistent"})
 """With these headers, a cluster reads as with ``x-bleepstore-consistency: strong``."""
 NEW_VERSION = frozenset({"PutObject", "CopyObject", "CreateMultipartUpload"})

@@ -61,7 +61,8 @@ def may_be_foreign(x: Exchange) -> bool:
     It runs for each request, so it first looks only for parts of names. The operations of plugins handle the
     names themselves.
     """
-    headers, query = x.headers, x.query
+    headers = x.headers
+    query = x.query
     names = "".join(headers)
     if not (
         MINIO_PREFIX in names
@@ -196,7 +197,8 @@ def refuse_foreign_fields(x: Exchange, fields: Mapping[str, str]) -> None:
 
 def refuse_foreign_method(x: Exchange) -> None:
     """Raises S3Error NotImplemented if a request without a row is one of a later S3 or of another server."""
-    query, content_type = x.query, x.headers.get("content-type", "")
+    query = x.query
+    content_type = x.headers.get("content-type", "")
     if x.method == "POST":
         is_form = content_type.startswith("application/x-www-form-urlencoded")
         if x.bucket_name is None and "authorization" not in x.headers and (is_form or "Action" in query):
@@ -223,7 +225,8 @@ async def snapshot_handler(x: Exchange, *, has_wrappers: bool) -> Handler | None
     A request that also names a version or an extension of MinIO is never for it. Wrappers may know these
     headers themselves, so they also get a refused request if its plain operation is allowed. Raises S3Error.
     """
-    api, names = x.services.shared.get(SnapshotApi), _snapshot_headers(x)
+    api = x.services.shared.get(SnapshotApi)
+    names = _snapshot_headers(x)
     if api is None or not names or any(name.startswith(MINIO_PREFIX) for name in x.headers):
         return None
     listings = (spec.name for spec in x.services.shared[Registry].listings())

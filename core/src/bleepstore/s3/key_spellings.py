@@ -11,7 +11,9 @@ from bleepstore.s3.replica_protocol import REPLICA
 
 def use_stored_key(x: Exchange) -> None:
     """Replace ``x.key`` by the key that it means in the dialect of the store. Raises S3Error."""
-    dialect, spelled, operation = x.services.dialect, x.key, x.operation
+    dialect = x.services.dialect
+    spelled = x.key
+    operation = x.operation
     if dialect is None or spelled is None:
         return
     key = dialect.stored_key(spelled)
@@ -27,7 +29,8 @@ def use_stored_key(x: Exchange) -> None:
 
 def read_plus_as_space(x: Exchange, addressing: Addressing) -> None:
     address = addressing.resolve(x.host, x.raw_path.replace("+", "%20"))
-    x.bucket_name, x.key = address.bucket, address.key
+    x.bucket_name = address.bucket
+    x.key = address.key
     use_stored_key(x)
 
 
@@ -39,11 +42,13 @@ async def try_key_with_spaces(x: Exchange, addressing: Addressing) -> None:
     is_read = x.method in ("GET", "HEAD") and x.operation.loads in (Load.OBJECT, Load.OBJECT_DATA)
     if not (is_read and x.identity.anonymous) or await _has_object(x):
         return
-    name, key = x.bucket_name, x.key
+    name = x.bucket_name
+    key = x.key
     read_plus_as_space(x, addressing)
     await load(x)
     if not await _has_object(x):
-        x.bucket_name, x.key = name, key
+        x.bucket_name = name
+        x.key = key
 
 
 async def _has_object(x: Exchange) -> bool:

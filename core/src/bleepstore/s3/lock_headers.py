@@ -23,7 +23,8 @@ from bleepstore.s3.authorization import (
 )
 from bleepstore.s3.minio_calls import follows_minio
 
-MODE, UNTIL = "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date"
+MODE = "x-amz-object-lock-mode"
+UNTIL = "x-amz-object-lock-retain-until-date"
 HOLD = "x-amz-object-lock-legal-hold"
 BYPASS_HEADER = "x-amz-bypass-governance-retention"
 HOLDS = {"ON": True, "OFF": False}
@@ -40,7 +41,9 @@ async def lock_from_headers(x: Exchange) -> Lock | None:
     Raises S3Error InvalidRequest (the bucket has no object lock), InvalidArgument, AccessDenied.
     """
     headers = x.headers
-    mode, until, hold = headers.get(MODE), headers.get(UNTIL), headers.get(HOLD)
+    mode = headers.get(MODE)
+    until = headers.get(UNTIL)
+    hold = headers.get(HOLD)
     if mode is None and until is None and hold is None:
         return None
     if not is_locked(x):

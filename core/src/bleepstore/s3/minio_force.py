@@ -41,7 +41,8 @@ async def _refuse_purge(x: Exchange, key: str) -> None:
 
     Many programs send the header with each deletion. That works as long as there is nothing else to delete.
     """
-    bucket, folder = x.loaded_bucket, key.removesuffix("/") + "/"
+    bucket = x.loaded_bucket
+    folder = key.removesuffix("/") + "/"
     list_versions = x.services.metadata.list_versions
     below = await list_versions(bucket.id, prefix=folder, delimiter="", after=(key, ""), limit=1)
     if below.entries:

@@ -33,7 +33,8 @@ _OPERATIONS = ("PutObject", "CreateMultipartUpload", "CompleteMultipartUpload", 
 
 async def translate_replica(x: Exchange) -> None:
     """Replace MinIO's headers, if the request is a write of its replication. Raises S3Error."""
-    headers, operation = x.headers, x.operation.name
+    headers = x.headers
+    operation = x.operation.name
     if operation == "UploadPart":  # the request that completes the upload creates the replica
         x.headers = {name: value for name, value in headers.items() if name != _REQUEST}
     has_status = headers.get(REPLICATION_STATUS) == "REPLICA" or operation == "CompleteMultipartUpload"
@@ -52,7 +53,8 @@ async def translate_replica(x: Exchange) -> None:
         modified = 0 if operation == "CreateMultipartUpload" else _modified(x)
         replica = Replica(version=version, modified=modified)
         translated[replica_protocol.REPLICA] = replica_protocol.dump(replica, headers.get(_ETAG, ""))
-    x.headers, x.query = translated, query
+    x.headers = translated
+    x.query = query
     if operation == "DeleteObject":
         await authorize(x)  # a new delete marker needs another right than the deletion of a version
 

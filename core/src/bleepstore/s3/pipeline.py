@@ -59,7 +59,9 @@ CONSISTENCY = "x-bleepstore-consistency"
 """If this header is ``strong``, a read of a cluster finds all writes that were acknowledged before it."""
 
 # Python 3.11 needs 0.1 us to get a member of an enum, and a request needs a dozen.
-_SERVICE, _BUCKET, _OBJECT = Scope.SERVICE, Scope.BUCKET, Scope.OBJECT
+_SERVICE = Scope.SERVICE
+_BUCKET = Scope.BUCKET
+_OBJECT = Scope.OBJECT
 _LOAD_DATA = Load.OBJECT_DATA
 _METHODS = ("HEAD", "DELETE", "POST", "GET", "PUT")
 
@@ -81,11 +83,14 @@ class Pipeline:
         self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._wrappers = wrappers
-        self._load, self._authorize, self._refresh = load, authorize, None
+        self._load = load
+        self._authorize = authorize
+        self._refresh = None
         if services.objects is not None and services.objects.is_watched:
             from bleepstore.s3.folder_requests import authorize_before_refresh, load_with_new_folder, refresh
 
-            self._load, self._authorize = load_with_new_folder, authorize_before_refresh
+            self._load = load_with_new_folder
+            self._authorize = authorize_before_refresh
             self._refresh = refresh
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
         if intercept := RehearsalHooks.of(services).intercept:
@@ -101,7 +106,8 @@ class Pipeline:
         """
         process = process or self._process
         address = self._addressing.resolve(x.host, x.raw_path)
-        x.bucket_name, x.key = address.bucket, address.key
+        x.bucket_name = address.bucket
+        x.key = address.key
         if x.method == "OPTIONS":
             return await preflight(x)
         if "origin" not in x.headers:

@@ -31,9 +31,15 @@ def call_observers(
 ) -> None:
     """Call the observers after a reply was sent or aborted. Their exceptions are logged."""
     reply = EndedReply()
-    reply.exchange, reply.seconds, reply.whole = x, seconds, whole
-    reply.status, reply.sent, reply._reply = writer.status, writer.sent, sent
-    reply.identity, reply.operation, reply.received = ANONYMOUS, "", 0
+    reply.exchange = x
+    reply.seconds = seconds
+    reply.whole = whole
+    reply.status = writer.status
+    reply.sent = writer.sent
+    reply._reply = sent
+    reply.identity = ANONYMOUS
+    reply.operation = ""
+    reply.received = 0
     try:
         reply.received = x.body.received
         reply.operation = x.operation.name

@@ -14,10 +14,15 @@ from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.exchange import Handler, Load, Operation
 from bleepstore.s3.lazy_handler import LazyHandler
 
-SERVICE, BUCKET, OBJECT = Scope.SERVICE, Scope.BUCKET, Scope.OBJECT
-READ, WRITE = AclRight.READ, AclRight.WRITE
-READ_ACP, WRITE_ACP = AclRight.READ_ACP, AclRight.WRITE_ACP
-OWNER, SIGNED = AclRight.OWNER, AclRight.SIGNED
+SERVICE = Scope.SERVICE
+BUCKET = Scope.BUCKET
+OBJECT = Scope.OBJECT
+READ = AclRight.READ
+WRITE = AclRight.WRITE
+READ_ACP = AclRight.READ_ACP
+WRITE_ACP = AclRight.WRITE_ACP
+OWNER = AclRight.OWNER
+SIGNED = AclRight.SIGNED
 
 
 def row(
@@ -39,11 +44,14 @@ def row(
     which the client must be allowed to read. A ``handler`` can be the name of a :class:`LazyHandler`.
     """
     if right is SIGNED:
-        on, loads = SERVICE, Load.NOTHING
+        on = SERVICE
+        loads = Load.NOTHING
     elif scope is OBJECT and right is not WRITE:  # the bucket's ACL grants WRITE
-        on, loads = OBJECT, Load.OBJECT_DATA if data else Load.OBJECT
+        on = OBJECT
+        loads = Load.OBJECT_DATA if data else Load.OBJECT
     else:
-        on, loads = BUCKET, Load.UPLOAD if "uploadId" in query else Load.BUCKET
+        on = BUCKET
+        loads = Load.UPLOAD if "uploadId" in query else Load.BUCKET
     return Operation(
         name=name,
         method=method,
@@ -142,7 +150,8 @@ class OperationTable:
                 if not route.headers or route.matches(query, headers):
                     return route.row
             return None
-        any_row, row = self.subresources.isdisjoint(query), None
+        any_row = self.subresources.isdisjoint(query)
+        row = None
         for route in self._routes.get((method, scope), ()):
             if (any_row or route.has_subresource) and route.matches(query, headers):
                 row = route.row

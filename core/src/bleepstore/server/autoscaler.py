@@ -54,16 +54,20 @@ class Autoscaler:
 
     async def run(self, server: HttpServer) -> None:
         """Start workers until the server drains, then stop them and wait. A companion of ``server``."""
-        busy, used, at = 0, time.process_time(), time.monotonic()
+        busy = 0
+        used = time.process_time()
+        at = time.monotonic()
         rebalancer = Rebalancer(lambda: [worker.pid for worker in self.workers])
         try:
             while not server.draining:
                 await asyncio.sleep(POLL_INTERVAL)
-                now_used, now = time.process_time(), time.monotonic()
+                now_used = time.process_time()
+                now = time.monotonic()
                 # The scan of a folder keeps this process busy, and a worker can only take over connections.
                 may_be_scan = self._settings.storage.backend == FILES and server.connections <= 1
                 busy = busy + 1 if now_used - used > BUSY * (now - at) and not may_be_scan else 0
-                used, at = now_used, now
+                used = now_used
+                at = now
                 self._reap()
                 if self.workers:
                     rebalancer.rebalance(server)

@@ -175,7 +175,8 @@ class HttpServer:
 
     def reload_certificate(self) -> None:
         """Read certificate and key again. New connections use them."""
-        context, file = self._tls, self._settings.server.tls.certificate
+        context = self._tls
+        file = self._settings.server.tls.certificate
         if context is None or self._certificates is None:
             return
         try:

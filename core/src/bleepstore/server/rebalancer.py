@@ -69,7 +69,8 @@ class Rebalancer:
 
     def surplus(self, connections: int) -> int:
         """The number of connections to move, from the load since the last call."""
-        me, now = os.getpid(), monotonic()
+        me = os.getpid()
+        now = monotonic()
         used = {pid: time for pid in (me, *self._others()) if (time := self._used(pid)) is not None}
         before, self._before = self._before, used
         passed, self._at = now - self._at, now

@@ -114,7 +114,8 @@ async def exit_when_idle(server: HttpServer) -> None:
 
     Until then it moves connections to the first process if that is less busy.
     """
-    idle_since, rebalancer = time.monotonic(), Rebalancer(lambda: (os.getppid(),))
+    idle_since = time.monotonic()
+    rebalancer = Rebalancer(lambda: (os.getppid(),))
     while True:
         await asyncio.sleep(POLL_INTERVAL)
         rebalancer.rebalance(server)
@@ -131,7 +132,8 @@ def main() -> int:
 
     from bleepstore.server.http_server import run_loop, serve
 
-    pipe, report = sys.stdin.buffer, int(sys.argv[1]) if sys.argv[1:] else None
+    pipe = sys.stdin.buffer
+    report = int(sys.argv[1]) if sys.argv[1:] else None
     try:
         plugins = discover(pickle.load(pipe))  # noqa: S301 - from the process that started this one
         if pickle.load(pipe) != code_digest(plugins):  # noqa: S301 - from the same

@@ -192,13 +192,16 @@ class Checkpoints:
         self._news.wait()
         if self._syncs and not self._ended.is_set():
             lengthen(self._path.with_name(f"{self._path.name}-wal"))
-        delay, tries, folded = INTERVAL, 0, -1
+        delay = INTERVAL
+        tries = 0
+        folded = -1
         while not self._ended.wait(delay):
             self._news.wait()
             self._news.clear()
             if self._due or self._commits < self._folded + 2:
                 continue
-            begun, before = time.monotonic(), folded
+            begun = time.monotonic()
+            before = folded
             with self._folding:
                 if self._folded_version is not None and self._folded_version == self._data_version():
                     continue
@@ -207,9 +210,12 @@ class Checkpoints:
             tries += 1
             # If a long read, such as a backup, holds the log, the writer must not inherit all that is left.
             if pages < LOG_PAGES or before == folded < pages:
-                delay, tries = INTERVAL, 0
+                delay = INTERVAL
+                tries = 0
             elif time.monotonic() - begun < SHORT or tries == MAX_ATTEMPTS:
-                delay, tries, self._due = INTERVAL, 0, LAST_ATTEMPTS
+                delay = INTERVAL
+                tries = 0
+                self._due = LAST_ATTEMPTS
             else:
                 delay = 0.0  # continue at once with the newer commits, which takes less time
 

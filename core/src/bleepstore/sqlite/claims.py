@@ -43,7 +43,8 @@ def claimed(lock: Path) -> Iterator[None]:
         check_unclaimed(lock)
         yield
         return
-    own, ended = lock.with_name(f".{lock.name}-claim-{os.urandom(8).hex()}"), threading.Event()
+    own = lock.with_name(f".{lock.name}-claim-{os.urandom(8).hex()}")
+    ended = threading.Event()
     try:
         _write(own, 0)
         beating = threading.Thread(target=_beat, args=(lock, own, ended), name="claim", daemon=True)

@@ -161,11 +161,14 @@ class CommandQueue:
             raise MetadataBusy(self.refusal)
         if self._ended:
             raise MetadataUnavailable("the metadata engine has been stopped")
-        size, account = weight(command), ACCOUNT.get()
-        total, own = self._waiting + size, self._waiting_of.get(account, 0) + size
+        size = weight(command)
+        account = ACCOUNT.get()
+        total = self._waiting + size
+        own = self._waiting_of.get(account, 0) + size
         if total > self._bound and (own > self._bound // SPARE_SHARE or total > 2 * self._bound):
             raise MetadataBusy("the command queue is full")
-        self._waiting, self._waiting_of[account] = total, own
+        self._waiting = total
+        self._waiting_of[account] = own
         job = QueuedCommand(command, self._loop.create_future(), size, submitted, account)
         self._pending.append(job)
         if submitted < self._newest:

@@ -49,7 +49,8 @@ async def check_data_keys(services: Services) -> Sequence[KeyRow]:
 
 async def find_damaged_keys(services: Services) -> Sequence[Problem]:
     """The check for the list of problems. It starts tests only for keys that are in doubt."""
-    metadata, keyring = services.metadata, services.objects.keyring
+    metadata = services.metadata
+    keyring = services.objects.keyring
     if keyring is None or not isinstance(metadata, SqliteReads):
         return ()
     rows = await metadata.key_rows()

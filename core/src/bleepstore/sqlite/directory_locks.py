@@ -117,7 +117,8 @@ def _with_claim(file: IO[bytes], path: Path) -> contextlib.ExitStack:
 
 
 async def _wait_for_share(path: Path, token: str) -> IO[bytes]:
-    deadline, said = time.monotonic() + ORPHANS_TIMEOUT, False
+    deadline = time.monotonic() + ORPHANS_TIMEOUT
+    said = False
     while True:
         file = _share(path, token)
         if not is_at(file, path):  # a refused start has removed its store in the meantime

@@ -105,7 +105,8 @@ class SqliteEngine(SqliteReads):
         self._scan = Scan(path, records_damage=True)
         self._stopped = False
         self._place = DatabasePath(path)
-        self._reopen_at, self._reopen_backoff = 0.0, Backoff(MIN_REOPEN_DELAY, MAX_REOPEN_DELAY)
+        self._reopen_at = 0.0
+        self._reopen_backoff = Backoff(MIN_REOPEN_DELAY, MAX_REOPEN_DELAY)
         self.is_writer = False
         self.fresh = False
         self.store_id = ""
@@ -261,7 +262,8 @@ class SqliteEngine(SqliteReads):
         except BaseException:
             await self._close_writer(writer)
             raise
-        self._writer, self._server = writer, server
+        self._writer = writer
+        self._server = server
         self._role = role
         self.is_writer = True
 
@@ -331,7 +333,9 @@ class SqliteEngine(SqliteReads):
             log.warning("cannot open the database for writing, next attempt in %g s: %s", delay, error)
             return
         assert self._server is not None
-        self._writer, self._server.submit, self._server.hold = writer, writer.submit, writer.hold
+        self._writer = writer
+        self._server.submit = writer.submit
+        self._server.hold = writer.hold
         log.warning("the database was reopened and accepts writes again")
 
     async def check(self) -> None:

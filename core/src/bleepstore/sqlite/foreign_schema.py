@@ -154,10 +154,12 @@ def _is_plain(name: str, statement: str) -> bool:
 
 def _is_other_version(name: str, statement: str, expected: str) -> bool:
     """Whether a table differs only in the columns that releases add."""
-    actual, known = _TABLE.fullmatch(statement), _TABLE.fullmatch(expected)
+    actual = _TABLE.fullmatch(statement)
+    known = _TABLE.fullmatch(expected)
     if actual is None or known is None or (actual[1], actual[3]) != (known[1], known[3]):
         return False
-    parts, known_parts = _parts(actual[2]), _parts(known[2])
+    parts = _parts(actual[2])
+    known_parts = _parts(known[2])
     return all(map(_ADDED_COLUMN.fullmatch, parts - known_parts)) and all(
         (name, part.partition(" ")[0]) in LATER_COLUMNS for part in known_parts - parts
     )
@@ -165,7 +167,9 @@ def _is_other_version(name: str, statement: str, expected: str) -> bool:
 
 def _parts(definition: str) -> set[str]:
     """The columns and constraints of a table, which commas outside of parentheses separate."""
-    parts, depth, start = set(), 0, 0
+    parts = set()
+    depth = 0
+    start = 0
     for at, character in enumerate(f"{definition},"):
         depth += (character == "(") - (character == ")")
         if (character == "," and not depth) or at == len(definition):

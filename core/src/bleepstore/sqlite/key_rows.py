@@ -75,7 +75,8 @@ async def read_keys(query: Query, directory: Path | None) -> list[KeyRow]:
     """The keys in the order of their creation. The store's ``directory`` has the results of tests."""
     if not await query("SELECT 1 FROM sqlite_master WHERE name = 'keys'", ()):
         return []
-    keys, checksums = {}, {}
+    keys = {}
+    checksums = {}
     for seq, id, kms_key, generation, provider, provider_key, value in await query(_KEYS, ()):
         if generation is None:
             checksums[_text(id).removeprefix(KEY_CHECKSUM)] = _text(value)
@@ -166,7 +167,8 @@ def write_tests(directory: Path, rows: Sequence[KeyRow]) -> None:
     }
     if tests == _read_tests(directory):
         return
-    path, owner = directory / TESTED_KEYS, directory.stat() if system.is_root() else None
+    path = directory / TESTED_KEYS
+    owner = directory.stat() if system.is_root() else None
     path.parent.mkdir(mode=0o700, exist_ok=True)
     if owner is not None and path.parent.stat().st_uid != owner.st_uid:
         os.chown(path.parent, owner.st_uid, owner.st_gid, follow_symlinks=False)

@@ -51,8 +51,10 @@ class KeyTests:
         provider: Callable[[str], KeyProvider] | None = None,
     ) -> None:
         """The blobs are in ``storages``. Without ``provider``, no key service is asked."""
-        self._query, self._storages = query, storages
-        self._local, self._provider = LocalProvider(settings), provider
+        self._query = query
+        self._storages = storages
+        self._local = LocalProvider(settings)
+        self._provider = provider
 
     async def tested(self, rows: Sequence[KeyRow]) -> list[KeyRow]:
         """The rows with the results of their tests. A row whose test is not possible keeps its state."""
@@ -124,7 +126,8 @@ class KeyTests:
         """A refusal means damage only if the service can use the same KMS key for another secret."""
         if self._provider is None:
             return None
-        arn, context = key.provider_key, context_of(key)
+        arn = key.provider_key
+        context = context_of(key)
         try:
             provider = self._provider(key.provider)
             with contextlib.suppress(KeyUnavailable):

@@ -49,7 +49,8 @@ async def find_full_disks(services: Services) -> Iterable[Problem]:
     short = {}
     for content, engine in (("metadata", services.metadata), ("objects", services.storage)):
         measures = {m.name: int(m.value) for m in await engine.measures() if m.name.startswith("disk_")}
-        size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes")
+        size = measures.get("disk_bytes", 0)
+        free = measures.get("disk_free_bytes")
         if content == "objects" and services.objects.is_read_only:
             continue
         if free is not None and free < nearly_full_below(size):
@@ -71,7 +72,8 @@ async def find_failed_locks(services: Services) -> Iterable[Problem]:
     """A running server has a claim only in folders whose locks do not work."""
     from bleepstore.sqlite.claims import REMEDY, claims_of
 
-    settings, locks = services.settings, []
+    settings = services.settings
+    locks = []
     if database := getattr(settings.sections.get(f"metadata.{settings.metadata.engine}"), "path", None):
         locks.append(("metadata", Path(f"{database}-server")))
     if root := getattr(settings.sections.get(f"storage.{settings.storage.backend}"), "root_dir", None):

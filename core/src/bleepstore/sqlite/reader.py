@@ -195,7 +195,8 @@ class Reader:
 
     def bucket(self, name: str) -> BucketRecord | None:
         """One bucket. Every request asks for one, so it is cached until any bucket changes."""
-        known, now = self._buckets, self._horizon.bucket_seq
+        known = self._buckets
+        now = self._horizon.bucket_seq
         if now != self._buckets_of:
             known.clear()
             self._buckets_of = now
@@ -343,10 +344,8 @@ class Reader:
 
     async def garbage(self, oldest: int, limit: int, after: tuple[int, str]) -> Sequence[Garbage]:
         """Garbage up to the seq ``oldest``. Raises MetadataDamaged: a node of a cluster must skip none."""
-        page, values = (
-            "seq <= ?1 AND (seq, blob) > (?2, ?3) ORDER BY seq, blob LIMIT ?4",
-            (oldest, *after, limit),
-        )
+        page = "seq <= ?1 AND (seq, blob) > (?2, ?3) ORDER BY seq, blob LIMIT ?4"
+        values = (oldest, *after, limit)
         rows = await self.rows(f"SELECT {GARBAGE_COLUMNS} FROM garbage WHERE {page}", values)
         self.check_where("garbage", page, values)
         return [garbage_record(row) for row in rows]

@@ -54,7 +54,8 @@ def _find_wrong_references(database: sqlite3.Connection) -> Sequence[str]:
     sources.append(f"SELECT id, 0, FALSE, refs FROM blobs WHERE {_IN_SLICE.format('id')}")
     query = _WRONG_REFERENCES.format(" UNION ALL ".join(sources))
     total = sum(database.execute(f"SELECT count(*) FROM {table}").fetchone()[0] for table in tables)
-    slices, wrong = min(total // SLICE + 1, 256), list[tuple[str, int, int]]()
+    slices = min(total // SLICE + 1, 256)
+    wrong = list[tuple[str, int, int]]()
     database.execute("PRAGMA temp_store = MEMORY")
     with any_text(database):
         for number in range(slices):

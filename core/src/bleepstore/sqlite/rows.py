@@ -132,7 +132,9 @@ def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord
         record.segments,
         record.parts,
     ) = row[:12]
-    record.key, record.inline, record.data = key.decode(), inline == 1, data
+    record.key = key.decode()
+    record.inline = inline == 1
+    record.data = data
     record.properties = load_properties(row[12:])
     return record
 
@@ -251,7 +253,8 @@ def dump_properties(properties: ObjectProperties) -> tuple[str, bytes | None, by
 def load_properties(columns: Sequence[Any]) -> ObjectProperties:
     properties = _new(ObjectProperties)
     properties.owner, properties.acl, properties.tags, attributes = columns
-    properties.attributes, properties.lock = load_attributes(attributes), None
+    properties.attributes = load_attributes(attributes)
+    properties.lock = None
     return properties
 
 

@@ -345,7 +345,8 @@ async def _rows(
 ) -> AsyncIterator[Any]:
     """Rows of a table that references blobs, read in pages by its primary key."""
     key = _KEYS[table]
-    names, marks = ", ".join(f"t.{name}" for name in key), ", ".join("?" * len(key))
+    names = ", ".join(f"t.{name}" for name in key)
+    marks = ", ".join("?" * len(key))
     ending, bounds = _slice(endings)
     query = (
         f"SELECT {columns}, {names} FROM {table} t WHERE ({names}) > ({marks}) AND {where} AND {ending} "

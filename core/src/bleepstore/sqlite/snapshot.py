@@ -102,7 +102,8 @@ class SnapshotEngine(SqliteReads):
     def _hold(self) -> None:
         """Keep the next backup from starting, and detect a server that writes here through another mount."""
         folder = self._path.parent
-        marker, server = folder / BACKUP_MARKER, self._path.with_name(f"{self._path.name}-server")
+        marker = folder / BACKUP_MARKER
+        server = self._path.with_name(f"{self._path.name}-server")
         for path, user in ((marker, "backup"), (server, "server")):
             if path.exists() and not lock(self._open.enter_context(open_lock(path)), shared=path is marker):
                 raise MetadataFailed(f"{folder}: is in use by a running {user}")

@@ -295,7 +295,8 @@ class Writer(CommandQueue):
 
 def _refuse(jobs: list[QueuedCommand], fault: Exception) -> None:
     for job in jobs:
-        job.result, job.fault = None, fault
+        job.result = None
+        job.fault = fault
 
 
 def _translated(error: Exception) -> Exception:

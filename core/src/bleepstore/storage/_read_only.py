@@ -13,8 +13,11 @@ from bleepstore.storage.native import NativeBackend, UpstreamObject
 class ReadOnlyCloud(NativeBackend):
     def __init__(self, backend: NativeBackend, reason: str) -> None:
         """``reason``: the message of each refusal."""
-        self._backend, self._reason, self._store = backend, reason, ""
-        self.capabilities, self.repeats_tokens = backend.capabilities, backend.repeats_tokens
+        self._backend = backend
+        self._reason = reason
+        self._store = ""
+        self.capabilities = backend.capabilities
+        self.repeats_tokens = backend.repeats_tokens
 
     async def _refuse(self, *_arguments: Any, **_options: Any) -> NoReturn:
         raise ReadOnly(self._reason)

@@ -14,13 +14,18 @@ from bleepstore.backoff import Backoff
 from bleepstore.storage._windows_calls import Handle, check, failure, last_error, library
 from bleepstore.storage._windows_rights import private_attributes
 
-_READ, _WRITE = 0x80000000, 0x40000000
+_READ = 0x80000000
+_WRITE = 0x40000000
 _SHARE_ALL, _NORMAL = 7, 0x80
 """Others may read, write, rename and delete the open file, as on Unix."""
 _CREATE_NEW, _CREATE_ALWAYS, _OPEN_EXISTING, _OPEN_ALWAYS, _TRUNCATE_EXISTING = range(1, 6)
-_NO_INHERIT, _ON_DISK = 0x80, 1
-_FAIL_IMMEDIATELY, _EXCLUSIVE = 1, 2
-_LOCK_VIOLATION, _END_OF_FILE, _ALREADY_EXISTS = 33, 38, 183
+_NO_INHERIT = 0x80
+_ON_DISK = 1
+_FAIL_IMMEDIATELY = 1
+_EXCLUSIVE = 2
+_LOCK_VIOLATION = 33
+_END_OF_FILE = 38
+_ALREADY_EXISTS = 183
 _LOCKED_BYTE = 1 << 62
 """Nobody else can read a locked byte, so it is beyond the content of each file."""
 _MAX_PIECE = 1 << 30
@@ -63,7 +68,8 @@ def open(path: str | os.PathLike[str], flags: int, mode: int = 0o777, /) -> int:
 
 
 def pread(file: int, length: int, at: int, /) -> bytes:
-    room, count = ctypes.create_string_buffer(min(length, _MAX_PIECE)), c_uint32()
+    room = ctypes.create_string_buffer(min(length, _MAX_PIECE))
+    count = c_uint32()
     done = library("kernel32").ReadFile(
         _handle(file), room, len(room), byref(count), byref(_Position(offset=at))
     )
@@ -72,14 +78,16 @@ def pread(file: int, length: int, at: int, /) -> bytes:
 
 
 def pwrite(file: int, data: bytes, at: int, /) -> int:
-    piece, count = bytes(data[:_MAX_PIECE]), c_uint32()
+    piece = bytes(data[:_MAX_PIECE])
+    count = c_uint32()
     write = library("kernel32").WriteFile
     check(write(_handle(file), piece, len(piece), byref(count), byref(_Position(offset=at))))
     return count.value
 
 
 def replace(source: str | os.PathLike[str], target: str | os.PathLike[str], /) -> None:
-    deadline, backoff = time.monotonic() + REPLACE_TIMEOUT, Backoff(0.005, 0.2)
+    deadline = time.monotonic() + REPLACE_TIMEOUT
+    backoff = Backoff(0.005, 0.2)
     while True:
         try:
             return os.replace(source, target)  # noqa: PTH105 - also takes strings
@@ -95,7 +103,8 @@ rename = replace
 
 def lock(file: int, *, shared: bool, wait: bool) -> bool:
     """Release the descriptor's earlier lock first, as flock(2) does. Windows would keep both."""
-    kernel, handle = library("kernel32"), _handle(file)
+    kernel = library("kernel32")
+    handle = _handle(file)
     kernel.UnlockFileEx(handle, 0, 1, 0, byref(_Position(offset=_LOCKED_BYTE)))
     flags = (0 if shared else _EXCLUSIVE) | (0 if wait else _FAIL_IMMEDIATELY)
     done = kernel.LockFileEx(handle, flags, 0, 1, 0, byref(_Position(offset=_LOCKED_BYTE)))

@@ -7,8 +7,11 @@ from importlib import import_module
 
 from bleepstore.storage._windows_calls import Handle, library
 
-_PIPE_LOCAL_INFORMATION, _STATE, _CLOSING = 24, 8, 4
-_PROCESSED_OUTPUT, _VIRTUAL_TERMINAL = 1, 4
+_PIPE_LOCAL_INFORMATION = 24
+_STATE = 8
+_CLOSING = 4
+_PROCESSED_OUTPUT = 1
+_VIRTUAL_TERMINAL = 4
 
 
 def has_lost_reader(file: int) -> bool:
@@ -17,13 +20,15 @@ def has_lost_reader(file: int) -> bool:
     https://learn.microsoft.com/windows-hardware/drivers/ddi/ntifs/ns-ntifs-_file_pipe_local_information
     """
     handle = Handle(import_module("msvcrt").get_osfhandle(file))
-    status, pipe = (c_size_t * 2)(), (c_uint32 * 10)()
+    status = (c_size_t * 2)()
+    pipe = (c_uint32 * 10)()
     library("ntdll").NtQueryInformationFile(handle, status, pipe, sizeof(pipe), _PIPE_LOCAL_INFORMATION)
     return bool(pipe[_STATE] == _CLOSING)
 
 
 def allow_escape_sequences(file: int) -> None:
     """A console prints the sequences of a progress line as text unless they are allowed."""
-    handle, mode = Handle(import_module("msvcrt").get_osfhandle(file)), c_uint32()
+    handle = Handle(import_module("msvcrt").get_osfhandle(file))
+    mode = c_uint32()
     if library("kernel32").GetConsoleMode(handle, byref(mode)):
         library("kernel32").SetConsoleMode(handle, mode.value | _PROCESSED_OUTPUT | _VIRTUAL_TERMINAL)

@@ -15,11 +15,16 @@ from pathlib import Path
 
 from bleepstore.storage._windows_calls import Handle, check, library
 
-_THIS_PROCESS, _TOKEN_QUERY, _TOKEN_USER = Handle(-1), 8, 1
-_DACL, _PROTECTED_DACL, _REVISION = 4, 0x80000000, 1
+_THIS_PROCESS = Handle(-1)
+_TOKEN_QUERY = 8
+_TOKEN_USER = 1
+_DACL = 4
+_PROTECTED_DACL = 0x80000000
+_REVISION = 1
 _MAX_DESCRIPTOR = 128 * 1024
 """A list has at most 64 KiB."""
-_EVERYONE, _OWNER = "WD", {"OW", "CO"}
+_EVERYONE = "WD"
+_OWNER = {"OW", "CO"}
 
 
 class _Attributes(ctypes.Structure):
@@ -31,7 +36,9 @@ class _Attributes(ctypes.Structure):
 @cache
 def own_user() -> str:
     """The SID of the user of this process, such as ``S-1-5-21-1-2-3-1000``."""
-    security, token, text = library("advapi32"), Handle(), c_wchar_p()
+    security = library("advapi32")
+    token = Handle()
+    text = c_wchar_p()
     user = (c_void_p * 32)()  # a TOKEN_USER, followed by its SID
     check(security.OpenProcessToken(_THIS_PROCESS, _TOKEN_QUERY, byref(token)))
     try:
@@ -45,7 +52,8 @@ def own_user() -> str:
 @cache
 def private_attributes(*, of_folder: bool = False) -> _Attributes:
     """The argument that makes a new file private. The files in a folder inherit its list."""
-    flags, descriptor = "OICI" if of_folder else "", c_void_p()
+    flags = "OICI" if of_folder else ""
+    descriptor = c_void_p()
     text = "D:P" + "".join(f"(A;{flags};FA;;;{user})" for user in (own_user(), "SY", "BA"))
     convert = library("advapi32").ConvertStringSecurityDescriptorToSecurityDescriptorW
     check(convert(text, _REVISION, byref(descriptor), None))

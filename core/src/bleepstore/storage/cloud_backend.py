@@ -119,7 +119,8 @@ class CloudBackend(NativeBackend):
             with contextlib.suppress(TokenMismatch):  # another worker was first
                 await self.calls.run(self.place, self.write_marker, content, expect="")
             await self.has_marker()
-        owner, version = self.marker.get("store"), self.marker.get("version")
+        owner = self.marker.get("store")
+        version = self.marker.get("version")
         if owner != store_id:
             raise StoreMismatch(f"{self.place}: belongs to store {owner}, not to {store_id}")
         if str(version) != str(MARKER_VERSION):

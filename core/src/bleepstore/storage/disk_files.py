@@ -220,7 +220,8 @@ def make_folder(folder: Path, *, durable: bool = True) -> None:
 
     The deepest existing folder is also synced, because an interrupted start may have created it.
     """
-    missing, present = [], folder
+    missing = []
+    present = folder
     while not is_present(present):
         if present == present.parent:  # a drive of Windows
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), str(present))

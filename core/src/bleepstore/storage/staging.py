@@ -138,7 +138,8 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
             self._running = None  # the caller may try again with another ``expect``
             raise
         # Set only here: if the caller was cancelled, ``discard`` must leave the published object.
-        self._replaced, self.published = expect, token
+        self._replaced = expect
+        self.published = token
         return Blob(name=self.blob_name, size=self.size, token=token)
 
     async def settle(self) -> None:

@@ -82,7 +82,8 @@ async def drop_rows(services: Services, target: int, seconds: float = math.inf) 
 async def _in_steps(
     services: Services, step: type[CopyRows | DropRows], target: int, rows: int, seconds: float
 ) -> bool:
-    pacer, deadline = Pacer.of(services), monotonic() + seconds
+    pacer = Pacer.of(services)
+    deadline = monotonic() + seconds
     while True:
         command = step(**services.stamp(), target=target, rows=max(int(rows * pacer.scale), MIN_ROWS))
         if await services.metadata.apply(command):
@@ -121,11 +122,13 @@ async def _continue(services: Services, copy: BucketCopy) -> None:
         if refused.reason is not Reason.NO_SUCH_BUCKET:
             raise
     except (MetadataFull, MetadataDamaged) as fault:
-        reads, is_full = services.metadata.copy_reads, isinstance(fault, MetadataFull)
+        reads = services.metadata.copy_reads
+        is_full = isinstance(fault, MetadataFull)
         left = None if is_full or reads is None else await reads.copy(copy.bucket.id)
         if copy.state == "dropped" or (left is not None and left.state != "dropped"):
             raise
-        origin, cause = copy.origin, "the disk is full" if is_full else "the metadata is damaged"
+        origin = copy.origin
+        cause = "the disk is full" if is_full else "the metadata is damaged"
         text = f"The {origin.kind} {origin.name} of {origin.source} was given up, because {cause}."
         log.warning("%s", text)
         repair = "Free space" if is_full else "Run `bleepstore salvage DIR NEW --backup BACKUP`, serve NEW,"

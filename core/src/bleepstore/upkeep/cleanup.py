@@ -87,7 +87,8 @@ async def _purge_annotations(services: Services) -> None:
 
 async def _expire_watches(services: Services) -> None:
     """Delete the leases and events that remain if a process with listeners crashes."""
-    metadata, reads = services.metadata, services.metadata.watch_reads
+    metadata = services.metadata
+    reads = services.metadata.watch_reads
     if reads is None or not metadata.runs_store_tasks or not await reads.has_expired(services.clock()):
         return
     if metadata.replicated and not await reads.is_agreed():
@@ -134,7 +135,8 @@ class AbandonedWrites:
             known = await services.metadata.known(sorted(judged))
         except MetadataDamaged:  # the engine has recorded the problem, and the names stay in the journal
             return 0
-        removed, stuck = 0, set()
+        removed = 0
+        stuck = set()
         for name in sorted(judged - known):
             try:
                 await services.storage.delete(name)
@@ -203,7 +205,8 @@ async def _abort(services: Services, upload: UploadRecord) -> bool:
 async def _expired_uploads(services: Services, bucket: int | None = None) -> Sequence[UploadRecord]:
     """A batch of expired uploads, without those that a lifecycle rule keeps for longer."""
     now = services.clock()
-    before, limit = now - services.settings.upkeep.upload_expiry_days * DAY, BATCH
+    before = now - services.settings.upkeep.upload_expiry_days * DAY
+    limit = BATCH
     if await is_expiry_paused(services, now):
         before = 0  # this leaves only the uploads of deleted buckets
     while True:

@@ -145,7 +145,8 @@ def has_ending(blob: str, endings: range) -> bool:
 
 async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> None:
     """End the problems of objects that no longer exist. A copy or a renamed object may have the blob."""
-    mended, replaced = [], set()
+    mended = []
+    replaced = set()
     for problem in problems:
         found = _Found(*json.loads(problem.state))
         result = "damaged" if problem.subject == MORE else await _check(services, found)
@@ -161,7 +162,8 @@ async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> N
 
 async def _check(services: Services, found: _Found) -> Literal["damaged", "replaced", "whole"]:
     """The state of an object, as far as its row shows."""
-    metadata, bucket = services.metadata, stored_name(found.bucket)
+    metadata = services.metadata
+    bucket = stored_name(found.bucket)
     if found.upload is not None:
         _, upload = await metadata.upload(bucket, found.key, found.upload)
         return "damaged" if upload is not None and upload.completed is None else "replaced"

@@ -239,7 +239,8 @@ async def _drop_events(services: Services, sinks: Sequence[EventSink], removed: 
     unused = {name for name in removed if not await is_awaited(services, name)}
     backlog = not await _drop_by_shares(services, names, following, unused)
     for name in names:
-        days, is_loss = name not in removed, name not in unused
+        days = name not in removed
+        is_loss = name not in unused
         await drop_surplus_events(
             services, name, days=days, backlog=backlog, following=following.get(name), is_loss=is_loss
         )
@@ -308,7 +309,8 @@ async def drop_surplus_events(
     ``days``, ``backlog``: whether these two limits apply. ``following``: the sink, if it
     reads its events itself. ``is_loss``: whether the sink wanted the events.
     """
-    settings, dropped = services.settings.events, 0
+    settings = services.settings.events
+    dropped = 0
     before = await _expired_before(services) if days else 0
     last = await services.metadata.last_surplus_event(
         before=before, most=settings.backlog if backlog else NO_LIMIT

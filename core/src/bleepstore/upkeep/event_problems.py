@@ -48,7 +48,8 @@ async def is_awaited(services: Services, sink: str) -> bool:
 
     A notification target follows the events of all buckets with rules, also after its own rules are removed.
     """
-    metadata, name = services.metadata, sink.removeprefix(SINK_PREFIX)
+    metadata = services.metadata
+    name = sink.removeprefix(SINK_PREFIX)
     events = await metadata.events(sink, BATCH)
     if name == sink:
         return bool(events)

@@ -83,7 +83,8 @@ async def excess_of_accounts(services: Services, sink: str) -> Counter[str] | No
 
 
 async def _counts(metadata: MetadataEngine, sink: str) -> Counter[str]:
-    owners, counts = EventOwners(metadata), Counter[str]()
+    owners = EventOwners(metadata)
+    counts = Counter[str]()
     async for name, events in in_turns((await metadata.event_counts()).items()):
         owner = await owners.only_owner(name)
         if owner is None:
@@ -94,7 +95,9 @@ async def _counts(metadata: MetadataEngine, sink: str) -> Counter[str]:
 
 async def _counts_by_reading(metadata: MetadataEngine, sink: str) -> Counter[str]:
     """This is slower, but stays right if buckets were deleted and other accounts have taken their names."""
-    owners, counts, after = EventOwners(metadata), Counter[str](), 0
+    owners = EventOwners(metadata)
+    counts = Counter[str]()
+    after = 0
     while True:
         page = await metadata.later_events(sink, after, BATCH)
         counts.update({owner: len(events) for owner, events in (await owners.group(page)).items()})
@@ -110,7 +113,9 @@ async def drop_excess(
 
     ``sink``: the one that is furthest behind. Raises MetadataBusy while a node has an older release.
     """
-    metadata, owners, after = services.metadata, EventOwners(services.metadata), 0
+    metadata = services.metadata
+    owners = EventOwners(services.metadata)
+    after = 0
     while excess.total():
         page = [event for event in await metadata.later_events(sink, after, BATCH) if event.seq <= last]
         if not page:

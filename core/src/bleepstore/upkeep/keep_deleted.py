@@ -99,5 +99,6 @@ def _body(setting: KeepDeleted) -> bytes:
 
 
 async def _put(services: Services, bucket: int, name: str, body: bytes | None) -> None:
-    id, at = services.new_id(), services.clock()
+    id = services.new_id()
+    at = services.clock()
     await services.metadata.apply(PutBucketDocument(id=id, at=at, bucket=bucket, name=name, body=body))

@@ -19,7 +19,8 @@ async def for_each(
 
     After an error, no more items are started. Those in progress are completed, and the first error is raised.
     """
-    turn, failed = asyncio.Lock(), asyncio.Event()
+    turn = asyncio.Lock()
+    failed = asyncio.Event()
 
     async def go() -> None:
         try:

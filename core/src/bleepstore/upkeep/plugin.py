@@ -63,7 +63,8 @@ class CleanupPlugin:
 
 async def _finish_copies(services: Services) -> None:
     """It imports nothing until a snapshot or a fork is unfinished."""
-    metadata, seq = services.metadata, None
+    metadata = services.metadata
+    seq = None
     services.report("copies", "nothing to do")
     while (reads := metadata.copy_reads) is not None:
         if seq != (seq := metadata.iam_seq) and await reads.unfinished():

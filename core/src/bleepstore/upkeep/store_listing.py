@@ -29,7 +29,8 @@ async def all_buckets(services: Services, only: Collection[str] = ()) -> AsyncIt
 
 async def readable_buckets(services: Services) -> AsyncIterator[BucketRecord]:
     """Yield :func:`all_buckets` for background tasks. The listing continues after a damaged row."""
-    after, read = "", getattr(services.metadata, "intact_buckets", None)
+    after = ""
+    read = getattr(services.metadata, "intact_buckets", None)
     try:
         async for bucket in all_buckets(services):
             after = bucket.name
@@ -77,7 +78,8 @@ async def all_rows(
 
 async def older_versions(services: Services, bucket: BucketRecord, *, prefix: str = "") -> int:
     """Count the versions of objects that are not the latest. Delete markers do not count."""
-    older, after = 0, ("", "")
+    older = 0
+    after = ("", "")
     while VERSIONING in bucket.documents:
         page = await services.metadata.list_versions(
             bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE

@@ -89,7 +89,8 @@ async def aged_versions(
 async def _versions(
     metadata: MetadataEngine, bucket: BucketRecord, prefix: str, key: str, skipped: Callable[[int], None]
 ) -> AsyncIterator[tuple[AgedVersion, Version]]:
-    after, newer = (key, 0), 0
+    after = (key, 0)
+    newer = 0
     above: AgedVersion | None = None
     marker: AgedVersion | None = None
     """A delete marker that is the latest version. The next row shows whether it is the only one."""
@@ -127,7 +128,8 @@ async def uploads(
     metadata: MetadataEngine, bucket: BucketRecord, *, prefix: str = ""
 ) -> AsyncIterator[UploadRecord]:
     """Yield the unfinished multipart uploads of a bucket, unchecked. Unreadable ones are left out."""
-    after, last = ("", ""), ("", 0, "")
+    after = ("", "")
+    last = ("", 0, "")
     while True:
         try:
             page = await metadata.list_uploads(
@@ -142,7 +144,8 @@ async def uploads(
             return
         async for upload in in_turns(page.entries):
             assert isinstance(upload, UploadRecord)
-            after, last = (upload.key, upload.id), (upload.key, upload.created, upload.id)
+            after = (upload.key, upload.id)
+            last = (upload.key, upload.created, upload.id)
             yield upload
         if not page.truncated:
             return

@@ -71,7 +71,8 @@ class Upstream:
         """Yield the objects of a bucket. Report and skip those with invalid keys."""
         async for found in self.gateway.storage.objects(bucket, prefix=prefix):
             self.report.count_object()
-            key, report = found.key, self.report
+            key = found.key
+            report = self.report
             if is_usable(bucket, key, report) and is_reachable(self.services.dialect, bucket, key, report):
                 yield found
 
@@ -137,7 +138,8 @@ class WatchedUpstream(Upstream):
                 if entry.path.startswith(f"{bucket}/{prefix}") or f"{bucket}/{prefix}".startswith(entry.path):
                     self._skip(entry)
                 continue
-            key, report = entry.key, self.report
+            key = entry.key
+            report = self.report
             if not key.startswith(prefix):
                 continue
             report.count_object()
@@ -198,7 +200,8 @@ class WatchedUpstream(Upstream):
             entries = self._entries(bucket.name)
             losses = [one async for one in entries if isinstance(one, Skipped) and one.kind == "unmounted"]
             for loss in losses:  # before the backend forgets them: then a running server deletes the rows
-                prefix, count = loss.path.partition("/")[2], 0
+                prefix = loss.path.partition("/")[2]
+                count = 0
                 async for _ in all_rows(self.services, bucket, prefix=prefix):
                     count += 1
                 detail = f"{loss.cause}; taken for empty, so {counted(count, 'object')} will be removed"

@@ -34,14 +34,18 @@ class _UsedDocuments:
             seq = services.metadata.iam_seq
             if (seq is not None and seq == self._seq) or monotonic() < self._reused_until:
                 return
-            counts, first_buckets, total = Counter[str](), dict[str, list[str]](), 0
+            counts = Counter[str]()
+            first_buckets = dict[str, list[str]]()
+            total = 0
             async for bucket in readable_buckets(services):
                 total += 1
                 for document in bucket.documents:
                     counts[document] += 1
                     if counts[document] <= NAMED_BUCKETS:
                         first_buckets.setdefault(document, []).append(bucket.name)
-            self.counts, self.first_buckets, self._seq = counts, first_buckets, seq
+            self.counts = counts
+            self.first_buckets = first_buckets
+            self._seq = seq
             self._reused_until = monotonic() + total // BUCKETS_PER_SECOND
 
 

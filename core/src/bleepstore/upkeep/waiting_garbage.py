@@ -40,7 +40,8 @@ class WaitingGarbage:
         used = [disk for disk in await self._storage.disks() if disk.state != "drained"]
         before, self._disks = self._disks, frozenset(one.path for one in used if one.fault or one.write_fault)
         if not self._disks or self._disks != before:
-            self._tried, self._cause = START, ""
+            self._tried = START
+            self._cause = ""
         return self._tried
 
     def add(self, fault: DiskUnavailable) -> None:

@@ -54,8 +54,10 @@ def is_nested_too_deeply(value: Any) -> bool:
 
 
 def _syntax_mistake(error: json.JSONDecodeError) -> InvalidJson:
-    text, position = error.doc, error.pos
-    before, rest = text[:position].rstrip(_SPACE), text[position:]
+    text = error.doc
+    position = error.pos
+    before = text[:position].rstrip(_SPACE)
+    rest = text[position:]
     # Python reports a trailing comma at the bracket, and since 3.13 at the comma.
     if "trailing comma" in error.msg:
         return _mistake(text, position, "remove the trailing comma")

@@ -14,7 +14,8 @@ from datetime import UTC, datetime, timedelta
 from bleepstore.settings import Duration
 from bleepstore.terminal import CommandFailed, format_time
 
-PAST, FUTURE = -1, 1
+PAST = -1
+FUTURE = 1
 PAST_TIMES = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
 _TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
 _SHOWN_ZONE = re.compile(r" UTC([+-][0-9:]+)?$| \S* \(UTC([+-][0-9]{4})\)$")

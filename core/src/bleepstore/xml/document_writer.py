@@ -63,7 +63,8 @@ async def write_items(name: str, items: Iterable[T], shape_of: Callable[[T], S])
     Use it for thousands of items. The result is a :class:`Fragment`, which replaces the shapes in a document.
     """
     out: list[str] = []
-    opening, closing = f"<{name}>", f"</{name}>"
+    opening = f"<{name}>"
+    closing = f"</{name}>"
     async for item in in_turns(items):
         shape = shape_of(item)
         kind: Any = type(shape)
@@ -126,7 +127,8 @@ def _element_emitter(element: Element) -> Emit:
 
     if element.wrapped is None:
         return emit_many
-    opening, closing = f"<{element.name}>", f"</{element.name}>"
+    opening = f"<{element.name}>"
+    closing = f"</{element.name}>"
 
     def emit_wrapped(children: Any, append: Append) -> None:
         append(opening)
@@ -139,7 +141,8 @@ def _element_emitter(element: Element) -> Emit:
 def _value_emitter(element: Element) -> Emit:
     """A function that writes an element with its content."""
     name = element.wrapped or element.name
-    opening, closing = f"<{name}>", f"</{name}>"
+    opening = f"<{name}>"
+    closing = f"</{name}>"
     if element.kind is bool:
         return lambda value, append: append(opening + ("true" if value else "false") + closing)
     if element.kind is int:

@@ -46,7 +46,8 @@ class MonitoringPlugin:
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
-        settings, receivers = services.settings, list[Callable[[Sequence[Entry]], None]]()
+        settings = services.settings
+        receivers = list[Callable[[Sequence[Entry]], None]]()
         count_probes = None
         if settings.metrics.enabled:
             from bleepstore_admin.metrics.filter_counts import FilterCounts  # commands do not need it

@@ -27,12 +27,14 @@ from bleepstore.exchange import TaskReport
 from bleepstore.interprocess import system
 from bleepstore.interprocess.shared_memory import SharedMemory
 
-SLOTS, SLOT_BYTES = 1024, 1344 * 1024
+SLOTS = 1024
+SLOT_BYTES = 1344 * 1024
 STARTED, LEVEL, WATCHED = range(3)
 """Start time of the server; its log level as a number of ``logging``, or 0 if it was not changed; end of the
 time in which all requests are recorded. Times are in milliseconds since 1970."""
 PID, SINCE, REPORTED = range(3)
-REPORTS, END_OF_REPORTS = 4096, 16384
+REPORTS = 4096
+END_OF_REPORTS = 16384
 INTERVAL = 1.0
 """Seconds between two checks for a new log level and new reports of tasks."""
 MAX_TEXT = 300
@@ -193,7 +195,8 @@ class Processes:
 
     def recorded(self, since: Mapping[int, int], until: Mapping[int, int]) -> tuple[list[bytes], bool]:
         """The lines between two positions, and whether some of them were already overwritten."""
-        lines, missed = list[bytes](), False
+        lines = list[bytes]()
+        missed = False
         for number, end in until.items():
             begin = min(since.get(number, 0), end)
             if begin == end:
@@ -228,7 +231,8 @@ class Processes:
         first = max(begin, numbers[ring.number] - ring.size)
         if first >= end:
             return [], True
-        at, length = first % ring.size, end - first
+        at = first % ring.size
+        length = end - first
         data = (text[at:] + text[:at])[:length]
         return (data.partition(b"\n")[2] if first > begin else data).splitlines(), first > begin
 

@@ -67,7 +67,8 @@ class AwsBackupTarget(AwsBackend, BatchReads):
             with super()._faults(what):
                 yield
         except StorageFault as fault:
-            cause, text = fault.__cause__, str(fault).rstrip(".")
+            cause = fault.__cause__
+            text = str(fault).rstrip(".")
             if (
                 isinstance(cause, ClientError)
                 and code(cause) == LOCKED

@@ -64,7 +64,8 @@ class AwsCopy(AwsObject):
 
     def _copy_part(self, size: int, start: int) -> str:
         assert self._upload is not None
-        number, end = start // size + 1, min(start + size, self.size)
+        number = start // size + 1
+        end = min(start + size, self.size)
         span = None if (start, end) == (0, self.size) else (start, end)
         source = copy_source(self._upstream, self._source.name, self._token, span)
         return self._upload.copy(number, source)

@@ -92,7 +92,8 @@ def probe(upstream: Upstream) -> Honoured:
 
 def remove_abandoned(upstream: Upstream, older_than: float) -> None:
     """Delete test objects from before this time (seconds since 1970): their process has stopped."""
-    client, bucket = upstream.client, {"Bucket": upstream.bucket}
+    client = upstream.client
+    bucket = {"Bucket": upstream.bucket}
     for name in upstream.written_before(PROBES, older_than):
         key = upstream.prefix + name
         try:

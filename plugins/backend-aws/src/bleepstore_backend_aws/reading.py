@@ -90,7 +90,8 @@ class AwsReader(BlobReader):
         return answer
 
     def _check(self, answer: dict[str, Any], expected: int) -> None:
-        token, length = token_of(answer.get("ETag")), answer["ContentLength"]
+        token = token_of(answer.get("ETag"))
+        length = answer["ContentLength"]
         if self._blob.token and token != self._blob.token:
             raise TokenMismatch(
                 f"{self._blob.name}: upstream has changed; expected {self._blob.token}, found {token}"

@@ -109,7 +109,8 @@ def create(
 ) -> tuple[str, UpstreamEncryption | None]:
     """Begin an upload of the object ``place``. Returns its id and its encryption."""
     answer = upstream.client.create_multipart_upload(**place, **properties_out(target))
-    upload_id, reported = str(answer["UploadId"]), encryption_in(answer)
+    upload_id = str(answer["UploadId"])
+    reported = encryption_in(answer)
     if reported is None and target.encryption is not None:  # MinIO reports it only for objects
         try:
             reported = probe_encryption(upstream, target.encryption)
@@ -162,7 +163,8 @@ def complete(
     """
     listed = [{"PartNumber": number, "ETag": quoted(token)} for number, token in parts]
     arguments = {**upload, "MultipartUpload": {"Parts": listed}}
-    call, honoured = backend.upstream.slow_client.complete_multipart_upload, backend.honoured.complete
+    call = backend.upstream.slow_client.complete_multipart_upload
+    honoured = backend.honoured.complete
     return change(backend.upstream, wanted, call, arguments, honoured=honoured, attempts=1)[0]
 
 

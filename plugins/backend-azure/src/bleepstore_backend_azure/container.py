@@ -80,7 +80,8 @@ class AzureContainer(CloudBackend):
         key = getattr(credential, "account_key", None)
         if key is None:
             return source.url, None
-        account, blob_name = source.account_name, source.blob_name
+        account = source.account_name
+        blob_name = source.blob_name
         if account is None:
             raise Unsupported("a signed URL needs the name of the storage account; set storage.azure.account")
         signature = generate_blob_sas(

@@ -12,7 +12,8 @@ import re
 
 from bleepstore.storage import EncryptionRefused, Target, UpstreamEncryption
 
-SSE_S3, SSE_KMS = "AES256", "aws:kms"
+SSE_S3 = "AES256"
+SSE_KMS = "aws:kms"
 LARGEST_MIB = 5000
 """Maximum size of the source of Put Blob From URL."""
 _SCOPE = re.compile(r"[A-Za-z0-9-]{3,63}")

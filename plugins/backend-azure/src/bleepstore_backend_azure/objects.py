@@ -80,7 +80,8 @@ def describe(name: str, properties: BlobProperties) -> UpstreamObject | None:
     place = names.key_of(name)
     if place is None:
         return None
-    md5, token = md5_of(properties), token_of(properties.etag)
+    md5 = md5_of(properties)
+    token = token_of(properties.etag)
     metadata: Mapping[str, str] = properties.metadata or {}
     return UpstreamObject(
         name=name,

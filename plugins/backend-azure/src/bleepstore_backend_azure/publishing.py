@@ -101,7 +101,8 @@ def at_token(source: BlobClient, token: str | None) -> BlobProperties:
 
 def _pending(target: BlobClient, copy_id: str) -> str:
     """Wait for a copy that is pending."""
-    backoff, until = Backoff(0.05, 2.0), time.monotonic() + PENDING_SECONDS
+    backoff = Backoff(0.05, 2.0)
+    until = time.monotonic() + PENDING_SECONDS
     while time.monotonic() < until:
         found = target.get_blob_properties()
         if found.copy.id != copy_id:

@@ -104,7 +104,8 @@ def parse(value: bytes | None) -> Description | None:
     if value is not None and len(value) <= MAX_SIZE:
         with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
             fields = json.loads(value)
-            headers, metadata = fields["headers"], fields["metadata"]
+            headers = fields["headers"]
+            metadata = fields["metadata"]
             written = (index(fields["size"]), index(fields["mtime"])) if "mtime" in fields else None
             if _fits(headers, HEADERS, _HEADER_VALUE) and _fits(metadata, _NAME, _METADATA_VALUE):
                 return Description(headers, metadata, written)

@@ -49,7 +49,8 @@ from bleepstore_backend_files.states import (
 )
 from bleepstore_backend_files.writing import Copy, ObjectWrite, pieces_of
 
-THREADS, THREADS_FOR_COPIES = 16, 8
+THREADS = 16
+THREADS_FOR_COPIES = 8
 
 
 class FilesBackend(WatchedBackend):
@@ -64,7 +65,8 @@ class FilesBackend(WatchedBackend):
         served = section if isinstance(section, FilesSettings) else FilesSettings(path=section.path)
         root = Root(section.path.absolute(), served.as_bucket, served.exclude)
         self.folder = Folder(root, directory, read_only=section.read_only)
-        self.place, self.only_bucket = str(root), root.bucket
+        self.place = str(root)
+        self.only_bucket = root.bucket
         self.read_only = section.read_only
         self.calls = Calls("files", THREADS, faults, long=THREADS_FOR_COPIES)
         self.groups = GroupedCalls(self.calls)

@@ -32,8 +32,13 @@ MOUNTS_INTERVAL = 1.0
 
 _HAS_CALLS = sys.platform == "linux" and os.uname().machine in ("x86_64", "aarch64") and sys.maxsize > 2**32
 """The numbers below are those of these systems."""
-_OPENAT2, _AT_FDCWD, _HOW_SIZE = ctypes.c_long(437), ctypes.c_long(-100), ctypes.c_size_t(24)
-_O_PATH, _RWF_NOWAIT, _RESOLVE_NO_SYMLINKS, _RESOLVE_CACHED = 0x200000, 8, 0x04, 0x20
+_OPENAT2 = ctypes.c_long(437)
+_AT_FDCWD = ctypes.c_long(-100)
+_HOW_SIZE = ctypes.c_size_t(24)
+_O_PATH = 0x200000
+_RWF_NOWAIT = 8
+_RESOLVE_NO_SYMLINKS = 0x04
+_RESOLVE_CACHED = 0x20
 _TO_LOOK, _TO_READ = (
     struct.pack("QQQ", flags | os.O_CLOEXEC, 0, _RESOLVE_NO_SYMLINKS | _RESOLVE_CACHED)
     for flags in (_O_PATH, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY)
@@ -47,10 +52,12 @@ class CachedFiles:
 
     def __init__(self, root: Root) -> None:
         """The path of ``root`` is absolute."""
-        self._root, self._path = root, str(root)
+        self._root = root
+        self._path = str(root)
         self._buffer = mmap.mmap(-1, MAX_LENGTH, flags=mmap.MAP_PRIVATE)
         self._address = ctypes.addressof(ctypes.c_char.from_buffer(self._buffer))
-        self._is_local, self._valid_until = False, 0.0
+        self._is_local = False
+        self._valid_until = 0.0
 
     def is_current(self, blob: Blob) -> bool:
         """Whether the file of a blob is known to have its token."""
@@ -68,7 +75,8 @@ class CachedFiles:
             return None
         try:
             # With an offset, the call takes nothing out of a pipe that has got the name of the file.
-            span, offset = struct.pack("PN", self._address, size), ctypes.c_long(start)
+            span = struct.pack("PN", self._address, size)
+            offset = ctypes.c_long(start)
             is_read = _libc.preadv2(file, span, 1, offset, _RWF_NOWAIT) == size
             return self._buffer[:size] if is_read and _has_token(file, blob) else None
         finally:
@@ -103,7 +111,9 @@ def is_local(root: str) -> bool:
         rows = [line.split(b" ") for line in MOUNTS.read_bytes().split(b"\n") if line]
     except OSError:
         return False
-    folder, above, inside = os.fsencode(os.path.normpath(root)).rstrip(b"/") + b"/", [], []
+    folder = os.fsencode(os.path.normpath(root)).rstrip(b"/") + b"/"
+    above = []
+    inside = []
     for _, escaped, kind, *_ in rows:
         point = re.sub(rb"\\([0-7]{3})", lambda code: bytes([int(code[1], 8)]), escaped).rstrip(b"/") + b"/"
         if folder.startswith(point):

@@ -37,7 +37,9 @@ class Descriptions:
         ``earlier`` is the token of the key's row. ``is_proven``: the row has these headers and other bytes.
         Without a proof, a file inherits the result from the one that it replaces: editors copy attributes.
         """
-        description, before, now = parse(value), size_and_date_in(earlier), size_and_date_in(token)
+        description = parse(value)
+        before = size_and_date_in(earlier)
+        now = size_and_date_in(token)
         if description is None or not description.fits(before) or description.written == now != before:
             return False  # it came with the new bytes
         if not (is_proven or self._is_outdated(value, earlier)):

@@ -22,7 +22,8 @@ from bleepstore_backend_files.root import Root
 from bleepstore_backend_files.tree import NOT_THERE, Walk, mount_of, opened
 
 FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
-OTHERS, OTHERS_WRITE = 0o077, 0o022
+OTHERS = 0o077
+OTHERS_WRITE = 0o022
 MAX_PROBES = 4096
 
 log = logging.getLogger("bleepstore.files")

@@ -37,7 +37,8 @@ class Draft:
     def __init__(self, root: Root, place: Segments, sibling: Draft | None = None) -> None:
         """Create the file in the folder of drafts in ``place``, which ``sibling`` may have just checked."""
         self.id = self.name = os.urandom(16).hex()
-        self._root, self._place = root, place
+        self._root = root
+        self._place = place
         self._file: int | None = None
         self._inode: int | None = None
         """The inode of a stray. Other users may be able to give its name to another file."""
@@ -101,7 +102,8 @@ class Draft:
 
     def move_to(self, folder: int) -> None:
         """Make the draft a private stray in a folder. It must then get its attribute and be synced again."""
-        name, source = STRAY + self.id, self.file
+        name = STRAY + self.id
+        source = self.file
         self.status()
         with contextlib.suppress(OSError):
             os.fchmod(source, 0o600)
@@ -114,7 +116,9 @@ class Draft:
             with contextlib.suppress(OSError):
                 self.remove()
             self._file = source = copy
-        old, self._folder, self.name = self.folder, os.dup(folder), name
+        old = self.folder
+        self._folder = os.dup(folder)
+        self.name = name
         os.close(old)
         self._inode = os.fstat(source).st_ino
 
@@ -149,7 +153,8 @@ def _create(folder: int, name: str) -> int:
 
 
 def _copy(source: int, folder: int, name: str) -> int:
-    file, offset = _create(folder, name), 0
+    file = _create(folder, name)
+    offset = 0
     try:
         while piece := os.pread(source, PIECE, offset):
             write_all(file, piece)

@@ -32,7 +32,9 @@ def remove_empty_folders(parent: Walk, name: str, mounts: Mounts) -> bool:
 
 def _visit(parent: Walk, top: str, mounts: Mounts, *, remove: bool) -> bool:
     mount_points = {path.casefold() for path in mounts.mounts_in(parent.path[0])}
-    is_empty, allowed, mount = True, MAX_NAMES, parent.mount()
+    is_empty = True
+    allowed = MAX_NAMES
+    mount = parent.mount()
     # Each folder on the path, with its names that are not visited yet.
     levels = [(os.fstat(parent.folder), [top])]
     with parent.branch() as walk:

@@ -35,7 +35,8 @@ class Exclusion:
         added = _any_of(_expression(entry) for entry in entries if not entry.startswith(LIFT))
         default = _any_of(_NARROWER.get(name) or _expression(name) for name in DEFAULT)
         expression = f"{added}|(?!{lifted})(?:{default})"
-        self._exact, self._caseless = re.compile(expression), re.compile(expression, re.IGNORECASE)
+        self._exact = re.compile(expression)
+        self._caseless = re.compile(expression, re.IGNORECASE)
         starts = _any_of(re.escape(name[:4]) for name in DEFAULT if name[0] != ".")
         self.is_ordinary = re.compile(rf"(?!\.|{added}|(?i:{added}|{starts}))[ -~]+(?<![. ])").fullmatch
         """A quick test that most names pass. Such a name has no leading dot, and is never excluded."""

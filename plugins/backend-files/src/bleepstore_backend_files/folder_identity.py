@@ -33,7 +33,8 @@ class FolderIdentity:
     """All methods block."""
 
     def __init__(self, root: Root, record: Record) -> None:
-        self._root, self._record = root, record
+        self._root = root
+        self._record = record
         self._accepted: tuple[object, ...] = ()
         """Device and inode of the folder, and the record that they were compared with."""
 

@@ -28,7 +28,8 @@ class GroupedCalls:
 
     def run(self, work: _Work[_Item, _Result], folder: Segments, item: _Item) -> asyncio.Future[_Result]:
         """``work`` runs in a thread, and returns a result or an error for each item. Shield the future."""
-        key, future = (work, ACCOUNT.get(), *folder), asyncio.get_running_loop().create_future()
+        key = (work, ACCOUNT.get(), *folder)
+        future = asyncio.get_running_loop().create_future()
         if key not in self._waiting:
             self._waiting[key] = []
             self._tasks.add(task := asyncio.create_task(self._drain(key, work, "/".join(folder))))

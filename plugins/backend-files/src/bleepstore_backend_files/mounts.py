@@ -39,7 +39,8 @@ class Mounts:
     """All methods block."""
 
     def __init__(self, root: Root, directory: Path | None, *, read_only: bool) -> None:
-        self._root, self._read_only = root, read_only
+        self._root = root
+        self._read_only = read_only
         self._mark_folder = root.path / RESERVED
         self._mark = self._mark_folder / "store"
         self._accepted_mark: tuple[object, ...] | None = None
@@ -70,7 +71,8 @@ class Mounts:
                 f"folder read-only. If that store is lost, remove {self._mark_folder}: the files stay"
             )
         if owner != store_id and not fresh and self._has_lost_mark():
-            folder, mark = shlex.quote(str(self._mark_folder)), shlex.quote(str(self._mark))
+            folder = shlex.quote(str(self._mark_folder))
+            mark = shlex.quote(str(self._mark))
             raise StoreMismatch(
                 f"{self._root} has no mark of this store: mount the folder. If only the mark was deleted, "
                 f"create it again: `mkdir -p {folder} && echo '{store_id} {self._version}' > {mark}`"
@@ -205,7 +207,8 @@ class Mounts:
     def _mark_state(self) -> tuple[object, ...] | None:
         """``None``: the mark is missing or behind a link, or is so new that an edit could keep its dates."""
         with contextlib.suppress(OSError):
-            folder, mark = self._mark_folder.lstat(), self._mark.lstat()
+            folder = self._mark_folder.lstat()
+            mark = self._mark.lstat()
             if stat.S_ISDIR(folder.st_mode) and time.time() - mark.st_ctime > COARSEST_CLOCK:
                 return self._store, mark.st_dev, token_of(mark)
         return None
@@ -285,7 +288,8 @@ class Mounts:
 
     def observe_new(self, names: Iterable[str]) -> None:
         """Record new folders at the top together, because each change rewrites the whole record."""
-        folders, new = self._record.folders(), {}
+        folders = self._record.folders()
+        new = {}
         for name in names:
             if name not in folders and BUCKET_NAME.fullmatch(name):
                 with contextlib.suppress(OSError), opened(self._root, (name,)) as walk:
@@ -300,7 +304,8 @@ class Mounts:
 
     def observe(self, walk: Walk) -> None:
         """Record an open folder if it is a mount, or a bucket with files. Raises NotMounted."""
-        name, is_mount = "/".join(walk.path), walk.is_mount() and not self._is_served_folder(walk)
+        name = "/".join(walk.path)
+        is_mount = walk.is_mount() and not self._is_served_folder(walk)
         known = self._record.folders().get(name)
         if known is not None and (loss := self._loss(walk, known)):
             raise NotMounted(f"{self._root / name} {loss}")

@@ -27,7 +27,8 @@ class MovedCopy(ObjectWrite):
         bucket, _, key = name.partition("/")
         target = Target(bucket=bucket, key=key)
         super().__init__(backend, name, target, partial(pieces_of, backend.folder, source))
-        self._old, self._token = path_of(source.name), source.token or ""
+        self._old = path_of(source.name)
+        self._token = source.token or ""
 
     def place(self) -> Segments:
         """Refuses a source that the server cannot remove, before the copy replaces a file."""

@@ -90,7 +90,8 @@ def _prefix(path: Segments) -> str:
 
 def _leave(walk: Walk) -> bool:
     """Go up. ``False``: another program has moved the folder."""
-    inner, name = os.fstat(walk.folder), walk.path[-1]
+    inner = os.fstat(walk.folder)
+    name = walk.path[-1]
     walk.leave(inner)
     found = walk.look(name)
     return found is not None and os.path.samestat(found, inner)
@@ -100,7 +101,9 @@ class _Removal:
     """The only change of the old tree is rmdir(2), so no file can be lost. All methods block."""
 
     def __init__(self, folder: Folder, top: Segments, destination: Segments | None) -> None:
-        self._folder, self._top, self._destination = folder, top, destination
+        self._folder = folder
+        self._top = top
+        self._destination = destination
         self.remaining: list[str] = []
         self.excluded = 0
 
@@ -112,7 +115,9 @@ class _Removal:
         with opened(self._folder.root, self._top[:-1]) as walk:
             if walk is None or walk.look(self._top[-1]) is None:
                 return []
-            waiting, is_empty, allowed = [[self._top[-1]]], [True], MAX_NAMES
+            waiting = [[self._top[-1]]]
+            is_empty = [True]
+            allowed = MAX_NAMES
             while waiting[-1] or len(waiting) > 1:
                 path = tuple(walk.path[len(self._top) :])
                 if not waiting[-1]:

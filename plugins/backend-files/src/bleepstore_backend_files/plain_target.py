@@ -42,8 +42,10 @@ from bleepstore.storage.threads import Calls
 
 from bleepstore_backend_files.faults import faults
 
-THREADS, PIECE = 8, 1024 * 1024
-MARK, DRAFTS = f"{RESERVED}/store", f"{RESERVED}/drafts"
+THREADS = 8
+PIECE = 1024 * 1024
+MARK = f"{RESERVED}/store"
+DRAFTS = f"{RESERVED}/drafts"
 FORMAT = "1"
 _NAME_SURROGATE = 0x20000000
 """This bit is in the reparse tags of symbolic links and junctions, but not in those of cloud files."""
@@ -158,7 +160,8 @@ class PlainTarget(NativeBackend):
         files = []
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             for entry in [*os.scandir(self.path(folder))]:
-                name, status = f"{folder}/{entry.name}", entry.stat(follow_symlinks=False)
+                name = f"{folder}/{entry.name}"
+                status = entry.stat(follow_symlinks=False)
                 if stat.S_ISREG(status.st_mode):
                     files.append(_described(name, status))
                 elif not _is_link(Path(entry)):
@@ -176,7 +179,9 @@ class _Write(NativeStaged):
     """The draft stays locked until it has its name, or is removed."""
 
     def __init__(self, target: PlainTarget, name: str, draft: IO[bytes]) -> None:
-        self.name, self._target, self._draft = name, target, draft
+        self.name = name
+        self._target = target
+        self._draft = draft
 
     async def write(self, data: Buffer) -> None:
         await self._target.calls.run(self.name, lambda: write_all(self._draft.fileno(), data))
@@ -189,7 +194,8 @@ class _Write(NativeStaged):
         return await self._target.calls.run(self.name, self._rename, expect)
 
     def _rename(self, expect: str | None) -> Blob:
-        draft, path = Path(self._draft.name), self._target.path(self.name)
+        draft = Path(self._draft.name)
+        path = self._target.path(self.name)
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
             if expect is None:
@@ -217,7 +223,11 @@ class _Write(NativeStaged):
 
 class _Read(BlobReader):
     def __init__(self, calls: Calls, name: str, file: IO[bytes], start: int, end: int) -> None:
-        self._calls, self._name, self._file, self._at, self._end = calls, name, file, start, end
+        self._calls = calls
+        self._name = name
+        self._file = file
+        self._at = start
+        self._end = end
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while self._at < self._end:
@@ -241,7 +251,8 @@ def _is_link(path: Path) -> bool:
 
 def _described(name: str, status: os.stat_result) -> UpstreamObject:
     bucket, _, key = name.partition("/")
-    size, time = status.st_size, status.st_mtime_ns
+    size = status.st_size
+    time = status.st_mtime_ns
     return UpstreamObject(
         name=name,
         bucket=bucket,

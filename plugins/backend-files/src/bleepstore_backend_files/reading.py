@@ -37,7 +37,8 @@ class OpenFile:
 
     def __init__(self, descriptor: int, blob: Blob, start: int = 0, length: int | None = None) -> None:
         self._descriptor: int | None = descriptor
-        self._blob, self._at = blob, start
+        self._blob = blob
+        self._at = start
         self._end = blob.size if length is None else min(start + length, blob.size)
         self._token = blob.token or ""
         """The last state in which the file had the bytes of the blob."""
@@ -80,7 +81,8 @@ class OpenFile:
             is_unlinked = not first and not found.st_nlink
             if has_same_bytes(self._token, token) or is_unlinked or place != self._place:
                 if first or token.partition("+")[0] != self._token.partition("+")[0]:
-                    self._token, self._place = token, place
+                    self._token = token
+                    self._place = place
                 return True
         return False
 
@@ -107,7 +109,8 @@ class FileReader(BlobReader):
 
     def __init__(self, calls: Calls, name: str, file: OpenFile | None, first: bytes) -> None:
         """If ``file`` is ``None``, ``first`` is the whole span."""
-        self._calls, self._name = calls, name
+        self._calls = calls
+        self._name = name
         self._file = file
         self._first = first
 
@@ -122,4 +125,5 @@ class FileReader(BlobReader):
 
     async def close(self) -> None:
         """Release the file. If a thread still reads it, it is closed after that."""
-        self._file, self._first = None, b""
+        self._file = None
+        self._first = b""

@@ -109,7 +109,8 @@ class Record:
                 if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                     raise
             else:
-                self._new_folders, self._new_fields = {}, {}
+                self._new_folders = {}
+                self._new_fields = {}
 
     def _save(self) -> None:
         if self._file is not None:

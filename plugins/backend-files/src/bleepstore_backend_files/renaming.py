@@ -34,7 +34,8 @@ log = logging.getLogger("bleepstore.files")
 
 def rename(folder: Folder, source: Blob, name: str, expect: str) -> Blob | None:
     """See ``WatchedBackend.rename``."""
-    old, new = path_of(source.name), path_of(name)
+    old = path_of(source.name)
+    new = path_of(name)
     folder.allow_change(old[:-1])
     folder.allow_change(new[:-1])
     try:
@@ -63,7 +64,11 @@ class _Move:
     """Gives the file at ``old`` a name that its own path does not block."""
 
     def __init__(self, folder: Folder, old: Segments, token: str, name: str, expect: str) -> None:
-        self._folder, self._old, self._token, self._name, self._expect = folder, old, token, name, expect
+        self._folder = folder
+        self._old = old
+        self._token = token
+        self._name = name
+        self._expect = expect
         *self._folders, self._last = path_of(name)
 
     def run(self) -> str:
@@ -120,7 +125,8 @@ class _Move:
     def _rename(
         self, origin: Walk, walk: Walk, moved: os.stat_result, replaced: os.stat_result | None
     ) -> None:
-        old, new = self._old[-1], self._last
+        old = self._old[-1]
+        new = self._last
         if replaced is None:
             try:
                 rename_exclusively(origin.folder, old, walk.folder, new)
@@ -176,7 +182,9 @@ def _is_in_the_way(folder: Folder, old: Segments, new: Segments) -> bool:
 
 
 def _rename_parked(folder: Folder, source: Blob, name: str) -> str:
-    old, new, parked = path_of(source.name), path_of(name), _parked_name(source.name, name)
+    old = path_of(source.name)
+    new = path_of(name)
+    parked = _parked_name(source.name, name)
     at = _fork(old, new)
     path = (*old[:at], parked, *old[at + 1 :])
     with (
@@ -206,7 +214,9 @@ def _file_at(folder: Folder, path: Segments) -> os.stat_result | None:
 
 def unpark(folder: Folder, source: str, name: str) -> None:
     """Give a parked file its old name again. If it has a name already, remove the reserved one."""
-    old, new, parked = path_of(source), path_of(name), _parked_name(source, name)
+    old = path_of(source)
+    new = path_of(name)
+    parked = _parked_name(source, name)
     at = _fork(old, new)
     path = (*old[:at], parked, *old[at + 1 :])
     with folder.changing(old[0]), opened(folder.root, old[:at]) as top:

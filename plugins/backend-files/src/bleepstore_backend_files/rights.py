@@ -13,7 +13,9 @@ from pathlib import Path
 
 from bleepstore_backend_files import attributes
 
-ACL, DEFAULT_ACL, NFS_ACL = "system.posix_acl_access", "system.posix_acl_default", "system.nfs4_acl"
+ACL = "system.posix_acl_access"
+DEFAULT_ACL = "system.posix_acl_default"
+NFS_ACL = "system.nfs4_acl"
 
 
 def current_umask() -> int:

@@ -99,10 +99,14 @@ class Scan:
 
     def __init__(self, root: Root, mounts: Mounts, bucket: str, prefix: str = "") -> None:
         """Only folders that can have keys with ``prefix`` are entered. Other keys are not filtered."""
-        self._root, self._mounts, self._bucket, self._prefix = root, mounts, bucket, prefix
+        self._root = root
+        self._mounts = mounts
+        self._bucket = bucket
+        self._prefix = prefix
         self._levels: list[_Level] = []
         self._mount_points: set[str] = set()
-        self._page, self._depth = Page(), 0
+        self._page = Page()
+        self._depth = 0
         self._found = self._all()
 
     def next_page(self) -> Page | None:

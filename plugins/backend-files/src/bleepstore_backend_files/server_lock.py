@@ -40,7 +40,9 @@ class ServerLock:
     """All methods block."""
 
     def __init__(self, root: Root, directory: Path, require_mount: Callable[[], None]) -> None:
-        self._root, self._top, self._directory = root, Root(root.path), directory
+        self._root = root
+        self._top = Root(root.path)
+        self._directory = directory
         self._require_mount = require_mount
         self._mutex = threading.Lock()
         self._files: list[int] = []
@@ -127,7 +129,8 @@ class ServerLock:
                 self._lock(walk.folder, path)
 
     def _lock(self, folder: int, path: Path) -> None:
-        name, holder = self._name(), ""
+        name = self._name()
+        holder = ""
         for attempt in range(ATTEMPTS):
             with contextlib.ExitStack() as stack:
                 file = self._open(folder, path)
@@ -185,7 +188,8 @@ class ServerLock:
 
     def _name(self) -> str:
         """Identifies the data directory. No copy has the same name, not even on a clone of the machine."""
-        found, machine = self._directory.stat(), os.uname().nodename
+        found = self._directory.stat()
+        machine = os.uname().nodename
         with contextlib.suppress(OSError):  # it is also the same in all containers
             machine = _BOOT_ID.read_text().strip()
         return f"{machine} {found.st_dev} {found.st_ino}"

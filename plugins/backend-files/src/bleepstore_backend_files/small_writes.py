@@ -92,7 +92,8 @@ class SmallWrite(ObjectWrite):
         if self._groups is None:
             return await super().publish(expect=expect)
         await self.seal()
-        self._expect, self._result = expect, None
+        self._expect = expect
+        self._result = None
         try:
             token = await self.wait_for(self._groups.run(self._publish_all, self._folders, self))
         except TokenMismatch:
@@ -106,7 +107,8 @@ class SmallWrite(ObjectWrite):
     @staticmethod
     def _publish_all(writes: list[SmallWrite]) -> list[str | StorageFault | None]:
         """Returns the tokens. ``None``: the write still needs :meth:`publish_blocking`."""
-        first, folder = writes[0], writes[0].folder
+        first = writes[0]
+        folder = writes[0].folder
         if len(writes) == 1:
             with first._keeping_fault():
                 return [first.publish_blocking(first._expect)]

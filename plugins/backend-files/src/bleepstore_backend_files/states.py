@@ -56,5 +56,6 @@ def has_same_bytes(recorded: str | None, token: str) -> bool:
 
 def is_copy_of(original: tuple[int, int], copy: tuple[int, int]) -> bool:
     """Whether size and mtime are those of an original, after a program or file system has cut the date."""
-    (size, date), cut = original, original[1] - copy[1]
+    (size, date) = original
+    cut = original[1] - copy[1]
     return size == copy[0] and (abs(cut) < FLOAT_ERROR or any(cut == date % tick for tick in TICKS))

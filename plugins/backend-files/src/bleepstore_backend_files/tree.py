@@ -135,7 +135,8 @@ class Walk:
         """The error for an entry that is not of the ``wanted`` type. FileNotFoundError: try again."""
         if self.hides(name):
             return self.root.refusal(self.path, name)
-        found, path = self.look(name), "/".join((*self.path, name))
+        found = self.look(name)
+        path = "/".join((*self.path, name))
         if found is None:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just removed {path}")
         if not is_spelled(self.folder, name):

@@ -44,7 +44,8 @@ class _Folder:
 
     def forget(self, name: str) -> None:
         """Make the part with this name count as changed. The empty name stands for the last part."""
-        parts, at = self.parts, len(self.parts) - 1
+        parts = self.parts
+        at = len(self.parts) - 1
         if name:
             at = bisect_left(parts, name, hi=at, key=lambda part: part[0])
         self.is_settled, self.parts = False, (*parts[:at], (parts[at][0], None), *parts[at + 1 :])
@@ -54,7 +55,10 @@ class Watch(FolderWatch):
     """No folder stays open between two pages. The private methods block."""
 
     def __init__(self, calls: Calls, root: Root, mounts: Mounts, limit: int) -> None:
-        self._calls, self._root, self._mounts, self._limit = calls, root, mounts, limit
+        self._calls = calls
+        self._root = root
+        self._mounts = mounts
+        self._limit = limit
         self._folders: dict[str, _Folder] = {}
         """The keys are ``BUCKET/PREFIX``. Each folder comes after its parent."""
         self._queue = deque[str]()
@@ -63,13 +67,16 @@ class Watch(FolderWatch):
 
     async def changes(self, again: Collection[FolderPart] = ()) -> AsyncIterator[Sequence[FolderPart]]:
         """Raises NotMounted only for the served folder itself."""
-        steps, has_ended = self._steps(again), False
+        steps = self._steps(again)
+        has_ended = False
         while not has_ended:
             page, has_ended = await self._calls.run(str(self._root), self._next_page, steps)
             yield page
 
     def _next_page(self, steps: Iterator[FolderPart | None]) -> tuple[list[FolderPart], bool]:
-        page, count, began = [], 0, time.thread_time()
+        page = []
+        count = 0
+        began = time.thread_time()
         try:
             self._mounts.require()
             with Walk(self._root) as top:
@@ -87,7 +94,8 @@ class Watch(FolderWatch):
 
     def _steps(self, again: Collection[FolderPart]) -> Iterator[FolderPart | None]:
         """``None`` stands for a step without a result."""
-        folders, self._queue = self._folders, deque(self._folders)
+        folders = self._folders
+        self._queue = deque(self._folders)
         for part in again:
             self._forget(part)
         for name in top_entries(self._root):
@@ -121,7 +129,8 @@ class Watch(FolderWatch):
             status = os.stat(place[:-1] or ".", dir_fd=self._top, follow_symlinks=False)
         except OSError as error:
             return error.errno or 0, 0
-        mtime, ctime = status.st_mtime_ns, status.st_ctime_ns
+        mtime = status.st_mtime_ns
+        ctime = status.st_ctime_ns
         return hash((status.st_dev, status.st_ino, mtime, ctime)), ctime
 
     def _visit(self, path: str, folder: _Folder) -> Iterator[FolderPart]:
@@ -142,7 +151,8 @@ class Watch(FolderWatch):
         except (NotMounted, OSError) as error:
             is_settled &= isinstance(error, NotMounted | PermissionError)
             folder.parts = (("", None),)
-        folder.stamp, folder.is_settled = stamp, is_settled
+        folder.stamp = stamp
+        folder.is_settled = is_settled
 
     def _list(self, path: str) -> dict[str, int] | None:
         """The inode of each name except links. ``None``: the folder is gone. Raises NotMounted."""
@@ -161,7 +171,10 @@ class Watch(FolderWatch):
         self, path: str, folder: _Folder, inodes: dict[str, int]
     ) -> Generator[FolderPart, None, tuple[tuple[str, int], ...]]:
         """Returns the new parts. They keep their bounds, so that a new name changes only one."""
-        names, parts, start, after = sorted(inodes), [], 0, ""
+        names = sorted(inodes)
+        parts = []
+        start = 0
+        after = ""
         is_sparse = len(folder.parts) > 1 + 8 * len(names) // PART
         for bound, known in (("", None),) if is_sparse else folder.parts:
             end = bisect_right(names, bound) if bound else len(names)
@@ -173,7 +186,8 @@ class Watch(FolderWatch):
                 if digest != known or count > 1:
                     yield self._read(path, inside)._replace(after=after, last=last)
                 parts.append((last, digest))
-                start, after = stop, last
+                start = stop
+                after = last
         return tuple(parts)
 
     def _read(self, path: str, names: Sequence[str]) -> FolderPart:

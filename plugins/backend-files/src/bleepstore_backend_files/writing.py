@@ -132,7 +132,9 @@ class ObjectWrite(DraftWrite):
 
     def _locate(self, walk: Walk) -> tuple[Segments, os.stat_result | None]:
         """Go down as far as the folders exist. Returns the place of the draft, and the file to replace."""
-        place, old, top = self._folders[:1], None, mount_of(walk.folder)
+        place = self._folders[:1]
+        old = None
+        top = mount_of(walk.folder)
         with contextlib.suppress(FileNotFoundError):
             has_folders = walk.enter(self._folders)
             if mount_of(walk.folder) != top:
@@ -220,10 +222,12 @@ class ObjectWrite(DraftWrite):
 
     def publish_blocking(self, expect: str | None) -> str:
         """Replace the file, and make that durable."""
-        misses, must_move = 0, False
+        misses = 0
+        must_move = False
         for attempt in range(1, ATTEMPTS + 1):
             if must_move:  # without the lock of the bucket, because it may copy all bytes
-                self.folder.has_branches, must_move = True, False
+                self.folder.has_branches = True
+                must_move = False
                 self._move_draft()
                 self._complete()
             self.folder.allow_change(self._folders)
@@ -339,7 +343,8 @@ class Copy(ObjectWrite):
 
 def _sync_moved_parents(top: Path, walk: Walk) -> None:
     """Sync the present parents of an open folder, after another program has moved it or one of them."""
-    folder, served = walk.folder, top.stat()
+    folder = walk.folder
+    served = top.stat()
     with contextlib.ExitStack() as stack:
         for _ in walk.path:
             if os.path.samestat(os.fstat(folder), served):

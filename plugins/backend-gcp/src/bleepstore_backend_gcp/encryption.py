@@ -13,7 +13,8 @@ import re
 from bleepstore.storage import EncryptionRefused, Target, UpstreamEncryption
 from google.cloud.storage import Blob as Object
 
-SSE_S3, SSE_KMS = "AES256", "aws:kms"
+SSE_S3 = "AES256"
+SSE_KMS = "aws:kms"
 _FORM = "projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY"
 _KEY = re.compile(r"projects/[^/]+/locations/[^/]+/keyRings/[^/]+/cryptoKeys/[^/]+")
 _VERSIONS = "cryptoKeyVersions"

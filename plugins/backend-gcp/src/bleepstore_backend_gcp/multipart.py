@@ -127,7 +127,8 @@ class GcpAssembly(GcpStaged):
         """Join the parts until one compose can join the rest."""
         if self.fingerprint is None:
             known = await self.run(self.seal_blocking)
-            tree, level = secrets.token_hex(8), 0
+            tree = secrets.token_hex(8)
+            level = 0
             while len(self._joined) > (MAX_COMPONENTS if self._kms_key is None else 1):
                 await self.wait_for(self._join(f"{folder(self._upload)}{tree}-{level}"))
                 level += 1

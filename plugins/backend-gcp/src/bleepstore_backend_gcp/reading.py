@@ -48,11 +48,14 @@ class GcpReader(RangeReader):
             raise
 
     def _range(self, start: int, want: int) -> Block:
-        token, name = self.blob.token, self.blob.name
+        token = self.blob.token
+        name = self.blob.name
         if token is None or not self._begun:
-            item, conditions = self._backend.item(name), at(token)
+            item = self._backend.item(name)
+            conditions = at(token)
         else:
-            item, conditions = self._backend.item(name, numbers_of(token)[0]), {}
+            item = self._backend.item(name, numbers_of(token)[0])
+            conditions = {}
         attempts = Attempts(self._backend.section)
         block = self._backend.buffers.take(want)
         item.download_to_file(

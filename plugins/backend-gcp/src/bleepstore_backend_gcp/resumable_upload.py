@@ -43,7 +43,8 @@ class Session:
         """Send bytes that begin at ``start``. With the last ones, ``crc`` is the CRC-32C of the object."""
         if not self._url:
             self._begin()
-        end, stalls = start + len(data), 0
+        end = start + len(data)
+        stalls = 0
         while self._done is None and self._kept < end:
             before = self._kept
             self._send(data[self._kept - start :], None if crc is None else (end, crc))

@@ -65,7 +65,8 @@ from bleepstore_backend_local.blobs.staging import LocalStaged
 if TYPE_CHECKING:
     from bleepstore_backend_local.disks.disk_set import DiskSet
 
-SCRUBBED, BACKED_UP = "scrubbed", "backed-up"
+SCRUBBED = "scrubbed"
+BACKED_UP = "backed-up"
 TIMES = {
     SCRUBBED: ("scrubbed", "When the last complete scrub ended"),
     BACKED_UP: ("backed_up", "When the last complete backup started"),

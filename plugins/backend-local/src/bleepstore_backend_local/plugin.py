@@ -130,7 +130,8 @@ def _disk_watch(services: Services) -> DiskWatch | None:
     from bleepstore_backend_local.backend import LocalBackend
 
     backend: LocalBackend | None = services.shared.get(LocalBackend)
-    directory, metadata = services.directory, services.metadata
+    directory = services.directory
+    metadata = services.metadata
     if backend is None or directory is None or metadata.read_only or metadata.replicated:
         return None
     if _WatchHolder not in services.shared:

@@ -70,7 +70,8 @@ class Allowance:
         if self._requests >= MAX_REQUESTS:
             message = f"You have {MAX_REQUESTS} requests running. Try again when some of them have ended."
             raise ClientError(429, NO_ALLOWANCE, message)
-        memory, tasks = Memory(self), set[asyncio.Task[Any]]()
+        memory = Memory(self)
+        tasks = set[asyncio.Task[Any]]()
         before = _CURRENT.set((self, tasks))
         self._requests += 1
         try:
@@ -136,7 +137,8 @@ class Memory:
 
 async def in_allowance(work: Awaitable[T], *, throttled: bool = True) -> T:
     """Await ``work`` for the person of the current request, if there is one. Each new task needs this."""
-    current, task = _CURRENT.get(None), asyncio.current_task()
+    current = _CURRENT.get(None)
+    task = asyncio.current_task()
     if current is None or task is None:
         return await work
     allowance, tasks = current

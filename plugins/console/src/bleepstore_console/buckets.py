@@ -59,7 +59,8 @@ async def open_by_name(visitor: Visitor) -> Response:
     if not bucket:
         return RedirectResponse("/", 303)
     folder, slash, name = path.rpartition("/")
-    prefix, key = folder + slash, None
+    prefix = folder + slash
+    key = None
     if name:
         try:
             await visitor.client.head_object(bucket, path)

@@ -87,7 +87,8 @@ async def read_form(
 
 async def _read_encoded(pieces: AsyncGenerator[bytes, None], limits: FormLimits) -> FormData:
     fields: list[tuple[str, str | UploadFile]] = []
-    field, separators = bytearray(), 0
+    field = bytearray()
+    separators = 0
     async for piece in pieces:
         separators += piece.count(b"&")
         if separators >= limits.fields:
@@ -112,7 +113,8 @@ async def _name_and_value(field: bytearray) -> tuple[str, str]:
 async def _decoded(text: bytes) -> str:
     if len(text) <= SLICE:
         return unquote_to_bytes(text).decode(errors="replace")
-    decoded, start = bytearray(), 0
+    decoded = bytearray()
+    start = 0
     async for limit in in_turns(range(SLICE, len(text) + 2 * SLICE, SLICE)):
         escape = text.find(b"%", limit - 2, limit)  # it would be cut
         end = limit if escape < 0 else escape

@@ -23,7 +23,8 @@ async def serve(services: Services, sockets: Sequence[socket]) -> None:
 
 async def _first_visitor(sockets: Sequence[socket]) -> None:
     """Wait until a connection can be accepted. It stays in the backlog."""
-    loop, arrived = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    arrived = asyncio.Event()
     watched = [listening.dup() for listening in sockets]
     for listening in watched:
         loop.add_reader(listening, arrived.set)

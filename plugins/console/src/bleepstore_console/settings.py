@@ -42,7 +42,8 @@ MAX_UNDO = 64 * 1024
 
 async def save(visitor: Visitor) -> Response:
     """Change one section by its form, and show its tab again: with the error, if there is one."""
-    bucket, client = visitor.bucket, visitor.client
+    bucket = visitor.bucket
+    client = visitor.client
     section = section_of(visitor.request.path_params["section"])
     if section is None:
         return RedirectResponse(address(f"/buckets/{bucket}/settings"), 303)
@@ -57,7 +58,8 @@ async def save(visitor: Visitor) -> Response:
             message = await section.change(client, bucket, form)
     except ClientError as error:
         return await show(visitor, problem=error, form=form)
-    path, undo = address(f"/buckets/{bucket}/settings/{section.tab}"), None
+    path = address(f"/buckets/{bucket}/settings/{section.tab}")
+    undo = None
     if before:
         with suppress_error(*NOT_READABLE):
             undo = Undo(path, {"document": before, "seen": _digest(await section.stored(client, bucket))})
@@ -165,7 +167,9 @@ async def _readable(visitor: Visitor) -> dict[Section, str | None]:
 async def _tab_values(
     visitor: Visitor, section: Section, stored: str | None, form: FormData | None
 ) -> dict[str, Any]:
-    bucket, client, query = visitor.bucket, visitor.client, visitor.query
+    bucket = visitor.bucket
+    client = visitor.client
+    query = visitor.query
     stored = await section.stored(client, bucket) if stored is None else stored
     state = await section.read(client, bucket)
     values = {"state": state, "document": None, "seen": _digest(stored), "entered": Entered(form)}

@@ -122,7 +122,8 @@ async def _is_allowed(call: Awaitable[object]) -> bool:
 
 async def frame(client: Client, part: str, links: Sequence[SidebarLink]) -> dict[str, Any]:
     """The values for the templates. Only buckets with ``part`` in their names are shown."""
-    found, listed = list[Bucket](), False
+    found = list[Bucket]()
+    listed = False
     with suppress_error(403):
         found, listed = await client.list_buckets(), True
     matching = [bucket for bucket in found if part.lower() in bucket.name.lower()]

@@ -82,7 +82,8 @@ class Visitor:
 
     async def _shared_folders(self, values: dict[str, Any]) -> dict[str, Any]:
         """The values for ``templates/shared_folders`` and the breadcrumbs. ``values`` are from the page."""
-        bucket, parents = self.request.path_params.get("bucket"), values.get("parents")
+        bucket = self.request.path_params.get("bucket")
+        parents = values.get("parents")
         prefix = parents[-1][1] if parents else self.query.get("prefix", "")
         shared = Shared()
         if self.server.is_bleepstore:

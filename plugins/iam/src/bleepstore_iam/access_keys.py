@@ -53,10 +53,12 @@ async def add_access_key(call: Call) -> Result:
 
 async def change_access_key(call: Call) -> Result:
     """ChangeAccessKey: set the values that the call has. An empty expiry or policy removes it."""
-    parameters, users = call.parameters, call.x.services.users
+    parameters = call.parameters
+    users = call.x.services.users
     assert isinstance(users, StoredUsers)
     user, key = await _key(call)
-    secret, limits = _chosen_secret(call), (key.expires, key.policy)
+    secret = _chosen_secret(call)
+    limits = (key.expires, key.policy)
     if "Expiration" in parameters:
         key.expires = _expiration(call) if parameters["Expiration"] else None
     if "PolicyDocument" in parameters:
@@ -142,7 +144,8 @@ def _add_key(call: Call, user: UserRecord, key: KeyRecord, chosen: Secret | None
 
 def _set_secret(call: Call, key: KeyRecord, chosen: Secret | None) -> Secret | None:
     """Returns the secret key if it is generated. Raises IamError InvalidInput."""
-    users, generated = call.x.services.users, None
+    users = call.x.services.users
+    generated = None
     assert users is not None
     try:
         if chosen is None:

@@ -71,7 +71,8 @@ async def _details(call: Call, kinds: Collection[str]) -> AsyncIterator[tuple[st
 
 async def _users_of_page(call: Call) -> list[UserRecord]:
     """The configured accounts, and the stored users after the marker: a page of them, and one more."""
-    prefix, stored = UserRecord.document(""), list[UserRecord]()
+    prefix = UserRecord.document("")
+    stored = list[UserRecord]()
     after = call.marker.removeprefix(prefix) if call.marker.startswith(prefix) else ""
     async for user in all_of(UserRecord, call.x.services.metadata, after):
         stored.append(user)

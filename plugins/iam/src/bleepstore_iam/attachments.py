@@ -47,7 +47,8 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
 
 async def list_entities_for_policy(call: Call) -> Result:
     usage = await usage_of(call, await find_policy(call))
-    used_as, kind = call.parameters.get("PolicyUsageFilter"), call.parameters.get("EntityFilter")
+    used_as = call.parameters.get("PolicyUsageFilter")
+    kind = call.parameters.get("EntityFilter")
     prefix = call.parameters.get("PathPrefix", "/")
     holders = [
         *(usage.attached if used_as != "PermissionsBoundary" else []),

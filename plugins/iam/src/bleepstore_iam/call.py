@@ -96,7 +96,8 @@ class Call:
 
     def listed(self, name: str, member: str = "") -> list[str]:
         """A list parameter. ``member``: the name of a member, if the items are structures."""
-        end, values = f".{member}" if member else "", list[str]()
+        end = f".{member}" if member else ""
+        values = list[str]()
         while (value := self.parameters.get(f"{name}.member.{len(values) + 1}{end}")) is not None:
             values.append(value)
         return values
@@ -184,7 +185,8 @@ class Call:
 
     async def rename(self, entity: Named) -> None:
         """Set the new name and path of a user or group from :meth:`change`, if the call has them."""
-        old, parameter = entity.name, f"New{entity.kind.title()}Name"
+        old = entity.name
+        parameter = f"New{entity.kind.title()}Name"
         self.put_body(entity.document(old), None)
         if parameter in self.parameters:
             entity.name = self.parameter(parameter)

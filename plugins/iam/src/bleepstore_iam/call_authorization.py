@@ -56,7 +56,8 @@ BOUNDARY, POLICY = "iam:permissionsboundary", "iam:policyarn"
 
 async def authorize(call: Call) -> None:
     """Raises IamError AccessDenied, MissingAuthenticationToken."""
-    identity, operation = call.x.identity, call.x.operation
+    identity = call.x.identity
+    operation = call.x.operation
     if identity.account is None:
         raise IamError("MissingAuthenticationToken")
     if identity.user is not None:
@@ -149,7 +150,8 @@ async def _subject(call: Call) -> tuple[list[str], dict[str, str | None]]:
     Only the action decides which parameter names the resource. Otherwise a caller who may change one user
     could name this user in a parameter that the action ignores, and change another user.
     """
-    number, name = call.account.number, call.x.operation.name
+    number = call.account.number
+    name = call.x.operation.name
     everything = f"arn:aws:iam::{number}:*"
     if name in ON_ACCOUNT:
         return [everything], {}

@@ -50,7 +50,8 @@ class BucketDrafts:
 
     async def apply(self, access: Access) -> None:
         """Change a simulated access. Raises S3Error MalformedPolicy, as PutBucketPolicy does."""
-        bucket, services = access.bucket, access.exchange.services
+        bucket = access.bucket
+        services = access.exchange.services
         if bucket is None:
             return
         if self._document and self._last[0] != bucket.name:

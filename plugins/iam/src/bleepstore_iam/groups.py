@@ -34,7 +34,8 @@ async def get_group(call: Call) -> Result:
 
 
 async def list_groups(call: Call) -> Result:
-    groups, prefix = dict[str, Any](), call.parameters.get("PathPrefix", "/")
+    groups = dict[str, Any]()
+    prefix = call.parameters.get("PathPrefix", "/")
     async for group in all_of(GroupRecord, call.x.services.metadata, call.marker):
         if group.path.startswith(prefix):
             groups[group.name.lower()] = to_reply(call, group)

@@ -116,11 +116,13 @@ async def get_policy(call: Call) -> Result:
 
 async def list_policies(call: Call) -> Result:
     """ListPolicies, with tags. AWS omits the tags, and Cloud Custodian then asks another service for them."""
-    prefix, used_as = call.parameters.get("PathPrefix", "/"), call.parameters.get("PolicyUsageFilter")
+    prefix = call.parameters.get("PathPrefix", "/")
+    used_as = call.parameters.get("PolicyUsageFilter")
     only_attached = call.parameters.get("OnlyAttached") == "true"
     usages, policies = await all_usages(call), dict[str, Any]()
     for policy in await policies_of(call, call.parameters.get("Scope", "All")):
-        arn, usage = policy.arn(call.account.number), usages[policy.attachment(call.account.number)]
+        arn = policy.arn(call.account.number)
+        usage = usages[policy.attachment(call.account.number)]
         if not policy.path.startswith(prefix) or (only_attached and not (usage.attached or usage.bounded)):
             continue
         if (used_as == "PermissionsPolicy" and not usage.attached) or (

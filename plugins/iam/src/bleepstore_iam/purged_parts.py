@@ -25,7 +25,8 @@ class Removal(NamedTuple):
 async def removals(call: Call) -> list[Removal]:
     """What a call of :data:`PURGES` removes besides its user or group. Raises IamError ValidationError."""
     kind = PURGES[call.x.operation.name]
-    title, number = kind.kind.title(), call.account.number
+    title = kind.kind.title()
+    number = call.account.number
     entity = await call.find(kind, call.parameter(f"{title}Name"))
     if entity is None:
         return []

@@ -111,7 +111,8 @@ class QueryService(Service):
         if self._name == "sts":  # MinIO's client for Java sends the parameters in the query
             parameters = {**x.query, **parameters}
         name = parameters.get("Action", "")
-        call, intercept = partial(self._call, name, parameters), self._intercept
+        call = partial(self._call, name, parameters)
+        intercept = self._intercept
         handler: Handler = call if intercept is None else lambda x: intercept(x, call)
         return operation_of(self._name, name, x.method, handler)
 

@@ -30,7 +30,8 @@ class SimulatedCaller(NamedTuple):
 
 async def simulated_caller(call: Call) -> SimulatedCaller:
     """The caller that the parameters name. Raises IamError InvalidInput, NoSuchEntity, ValidationError."""
-    arn, token = call.parameters.get("PolicySourceArn", ""), call.parameters.get("SessionToken", "")
+    arn = call.parameters.get("PolicySourceArn", "")
+    token = call.parameters.get("SessionToken", "")
     if "AccessKeyId" not in call.parameters and not token:
         identity = await _with_arn(call, arn)
         if identity.user is not None and (await call.get(UserRecord, identity.user.name)).disabled:
@@ -46,7 +47,8 @@ async def simulated_caller(call: Call) -> SimulatedCaller:
 async def _with_arn(call: Call, arn: str) -> Identity:
     if arn == ANONYMOUS_SOURCE:
         return ANONYMOUS
-    accounts, users = call.x.services.accounts, call.x.services.users
+    accounts = call.x.services.accounts
+    users = call.x.services.users
     number, _, name = arn.removeprefix("arn:aws:iam::").partition(":")
     if name == "root" and (account := accounts.by_number(number)) is not None:
         return Identity(account=account)

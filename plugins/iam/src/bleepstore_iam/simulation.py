@@ -123,7 +123,8 @@ async def _results(call: Call, caller: SimulatedCaller, *, whole: bool) -> Resul
         if len(value) > MAX_VALUE and name.startswith(("ActionNames", "ResourceArns", "ContextEntries")):
             raise IamError("ValidationError", f"{name[:128]} may have at most {MAX_VALUE} characters.")
     facts = _facts(call)
-    actions, resources = call.listed("ActionNames"), call.listed("ResourceArns") or ["*"]
+    actions = call.listed("ActionNames")
+    resources = call.listed("ResourceArns") or ["*"]
     if len(actions) * len(resources) > MAX_PAIRS:
         raise IamError("ValidationError", f"ActionNames and ResourceArns may make at most {MAX_PAIRS} pairs.")
     document = call.parameters.get("ResourcePolicy")
@@ -152,7 +153,8 @@ def _facts(call: Call) -> dict[str, Any]:
     """The values of condition keys in the call: a text, or a tuple for a key with several values."""
     facts = dict[str, Any]()
     for number, name in enumerate(call.listed("ContextEntries", "ContextKeyName"), 1):
-        key, values = normalized(name), call.listed(f"ContextEntries.member.{number}.ContextKeyValues")
+        key = normalized(name)
+        values = call.listed(f"ContextEntries.member.{number}.ContextKeyValues")
         multivalued = KEYS.get(key, ELSEWHERE).multivalued
         facts[key] = (tuple(values) if multivalued else values[0]) if values else None
     return facts
@@ -179,7 +181,8 @@ async def _as_request(
         if name == "getcalleridentity":
             return "allowed", "all keys may ask for their identity"
         if decision == "implicitDeny" and name in _NEW_SESSIONS:
-            decision, rule = "allowed", "a session needs no permission, and no policy denies it"
+            decision = "allowed"
+            rule = "a session needs no permission, and no policy denies it"
     elif service == "iam" and decision == "allowed" and name in _ALSO_NEEDS:
         second = await _policies_alone(call, identity, _ALSO_NEEDS[name], resource, facts)
         decision, rule = (decision, rule) if second[0] == "allowed" else second
@@ -242,7 +245,8 @@ async def _request(
     elif needed != action:
         latest = access.object.version if access.object else None
         access.version = facts.get("s3:versionid") or latest or NULL_VERSION
-    x, is_new = access.exchange, action == "s3:CreateBucket" and access.bucket is None
+    x = access.exchange
+    is_new = action == "s3:CreateBucket" and access.bucket is None
     if is_new and (reason := creation_refusal(x, x.bucket_name or "")):
         return _DECISIONS[Decision.DENY], reason
     decision = await decide(access)
@@ -255,7 +259,8 @@ async def _access(call: Call, identity: Identity, operation: Operation, resource
     """The access of a plain request for a resource. Raises IamError NoSuchEntity."""
     name, slash, key = resource.removeprefix(ARN).partition("/")
     x = _exchange(call, identity, operation)
-    x.bucket_name, x.key = name, key if slash else None
+    x.bucket_name = name
+    x.key = key if slash else None
     bucket, found = await x.services.metadata.object(name, key)
     if bucket is None and operation.loads is not Load.NOTHING:
         raise IamError("NoSuchEntity", f"There is no bucket {name[:64]}.")
@@ -271,10 +276,18 @@ async def _access(call: Call, identity: Identity, operation: Operation, resource
 
 def _exchange(call: Call, identity: Identity, operation: Operation) -> Exchange:
     """A plain request with the client address of the simulation call."""
-    x, asking = Exchange(), call.x
-    x.services, x.operation, x.now = asking.services, operation, asking.now
-    x.method, x.scheme, x.client, x.host = operation.method, asking.scheme, asking.client, asking.host
-    x.headers, x.query, x.raw_query = {"authorization": ""}, {}, ""
+    x = Exchange()
+    asking = call.x
+    x.services = asking.services
+    x.operation = operation
+    x.now = asking.now
+    x.method = operation.method
+    x.scheme = asking.scheme
+    x.client = asking.client
+    x.host = asking.host
+    x.headers = {"authorization": ""}
+    x.query = {}
+    x.raw_query = ""
     x.authentication = Authentication(identity=identity)
     return x
 

@@ -40,7 +40,8 @@ DEFAULT_ROLE = "role"
 
 
 async def get_caller_identity(call: Call) -> Result:
-    identity, session = call.x.identity, call.x.identity.session
+    identity = call.x.identity
+    session = call.x.identity.session
     assert identity.account is not None
     id_, arn = (caller_id(identity), caller_arn(identity)) if session is None else (session.id, session.arn)
     return {"UserId": id_, "Account": identity.account.number, "Arn": arn}
@@ -77,7 +78,8 @@ async def _new_session(
     call: Call, claims: Claims, seconds: tuple[int, int]
 ) -> tuple[dict[str, Any], Session]:
     """The common members of the replies, and the session. Raises IamError PackedPolicyTooLarge."""
-    x, store_id = call.x, call.x.services.metadata.store_id
+    x = call.x
+    store_id = call.x.services.metadata.store_id
     expires = (x.now // 1000 + _duration(call, *seconds)) * 1000
     parent = await find_permanent_key(x, x.services.accounts, x.identity.access_key, x.identity.signature)
     if (parent.identity.account, parent.identity.user) != (x.identity.account, x.identity.user):
@@ -155,7 +157,8 @@ def _policy_arns(call: Call) -> list[str]:
 
 async def _managed_policies(call: Call) -> tuple[str, ...]:
     """The policies of ``PolicyArns``. Raises IamError ValidationError, MalformedPolicyDocument."""
-    arns, account = _policy_arns(call), call.x.identity.account
+    arns = _policy_arns(call)
+    account = call.x.identity.account
     assert account is not None
     if len(arns) > MAX_POLICY_ARNS:
         raise IamError("ValidationError", f"PolicyArns may have at most {MAX_POLICY_ARNS} members.")

@@ -90,7 +90,8 @@ class DatabaseRepair:
         self._database = database
         self._fetch = fetch
         self._problems = Problems(database.parent)
-        self._copy_at, self._backoff = 0.0, Backoff(2 * INTERVAL, MAX_DELAY)
+        self._copy_at = 0.0
+        self._backoff = Backoff(2 * INTERVAL, MAX_DELAY)
         self._is_copying = False
         writer.check.is_witness = not damaged_path(database).exists()
 

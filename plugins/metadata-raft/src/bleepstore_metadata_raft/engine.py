@@ -99,7 +99,8 @@ class RaftEngine(SqliteEngine):
         self.inline_limit = cluster.inline_limit
         self.inline = cluster.inline_limit > 0
         self._stalls = StallWatch()
-        self._cluster, self._site = cluster, Site(cluster.weight, cluster.zone)
+        self._cluster = cluster
+        self._site = Site(cluster.weight, cluster.zone)
         self._discovery = Discovery(cluster)
         self.membership = Membership.from_peers(cluster.bind_addr, cluster.peers)
         """The configured nodes, until the log says who has joined."""
@@ -113,9 +114,11 @@ class RaftEngine(SqliteEngine):
         self._retention: Retention | None = None
         self._copy_progress: CopyProgress | None = None
         self._reserve: DiskReserve | None = None
-        self._next_sync, self._log_zones = 0.0, LogZones()
+        self._next_sync = 0.0
+        self._log_zones = LogZones()
         self._polling: asyncio.Task[None] | None = None
-        secret, tls = cluster.secret.reveal().encode(), client_context(cluster.tls)
+        secret = cluster.secret.reveal().encode()
+        tls = client_context(cluster.tls)
         self.client = Client(self.membership, secret, tls)
         """The client for requests to other nodes."""
         self._contact = Contact(self.client)
@@ -307,7 +310,8 @@ class RaftEngine(SqliteEngine):
 
     async def measures(self) -> Sequence[Measure]:
         """Measures of the node's database and of the cluster."""
-        members, serving = self._roster.members, self._roster.serving
+        members = self._roster.members
+        serving = self._roster.serving
         return (
             *await super().measures(),
             Measure(name="members", value=len(members), help="Nodes of the cluster."),
@@ -419,7 +423,8 @@ class RaftEngine(SqliteEngine):
                 removal_path(self._path).touch(mode=0o600)
             self._writer_failed()
 
-        self._roster, self._reserve = replica.roster, reserve
+        self._roster = replica.roster
+        self._reserve = reserve
         self._retention = Retention(self._log, replica, self._path, self._cluster.log_bytes)
 
         writer = LogWriter(

@@ -184,14 +184,16 @@ class Follower:
         return is_far
 
     async def _wait_for_copy(self, reason: Exception) -> None:
-        self.need, self.lacks_source_since = reason, time.monotonic()
+        self.need = reason
+        self.lacks_source_since = time.monotonic()
         try:
             while True:
                 with contextlib.suppress(Unavailable):
                     return await self.replace_database(await self._fetch(wait=True))
                 await asyncio.sleep(OLD_COPY_DELAY)
         finally:
-            self.need, self.lacks_source_since = None, math.inf
+            self.need = None
+            self.lacks_source_since = math.inf
 
     async def replace_database(self, copy: Path) -> None:
         """Use a copy of another node's database, and delete its file. Raises Unavailable if it is too old."""

@@ -90,9 +90,11 @@ async def _get_directly(
 ) -> tuple[str, list[bytes]]:
     """The name of the server that has answered, and its entries."""
     inbox = client.new_inbox()
-    reply, trace = f"{inbox}.entries", f"{inbox}.trace"
+    reply = f"{inbox}.entries"
+    trace = f"{inbox}.trace"
     question = {"seq": indexes.start, "batch": len(indexes), "next_by_subj": ">", "max_bytes": BATCH_BYTES}
-    server, status = "", ""
+    server = ""
+    status = ""
     entries: list[bytes] = []
     subscription = await client.subscribe(f"{inbox}.*")
     try:

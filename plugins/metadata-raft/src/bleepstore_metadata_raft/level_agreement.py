@@ -67,7 +67,8 @@ class LevelAgreement:
         The level is at least :data:`PACKED_LEVEL`: all releases with clusters support it, and it makes the
         log faster.
         """
-        now, reached = clock(), self._replica.level
+        now = clock()
+        reached = self._replica.level
         level = max(reached, PACKED_LEVEL, self._requested if now < self._requested_until else 0)
         facts = {"level": min(level, self._replica.known_level)}
         if reached < self._wanted and now < self._wanted_until:

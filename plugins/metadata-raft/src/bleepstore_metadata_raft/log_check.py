@@ -105,12 +105,15 @@ class LogCheck:
 
     def doubt(self) -> None:
         """Require a new check."""
-        self._passed_connection, self._confirmed_until = None, 0
+        self._passed_connection = None
+        self._confirmed_until = 0
 
     def reset(self) -> None:
         """Forget all results, because the log or the database was replaced."""
         self.doubt()
-        self.finding, self._short_answers, self.has_seen_loss = "", 0, False
+        self.finding = ""
+        self._short_answers = 0
+        self.has_seen_loss = False
 
     def process_message(self, node: str, applied: int, *, has_passed: bool, serving: bool = False) -> None:
         """Note the result of another node."""
@@ -133,7 +136,9 @@ class LogCheck:
     async def _check(self) -> None:
         """Raises LogUnavailable."""
         # All of this is read before the status, which therefore includes these entries if none are lost.
-        now, connection, last_entry = clock(), self._log.connections, self._replica.last_entry
+        now = clock()
+        connection = self._log.connections
+        last_entry = self._replica.last_entry
         generation = self._replica.generation
         reports = {node: report for node, report in self._reports.items() if now - report.at < TRUST}
         status = await self._log.status()
@@ -143,7 +148,9 @@ class LogCheck:
             self.doubt()
             return
         is_news = not self.has_passed
-        self._passed_connection, self.finding, self._short_answers = connection, "", 0
+        self._passed_connection = connection
+        self.finding = ""
+        self._short_answers = 0
         self._passed_until = now + TRUST
         if is_news:
             self._report_pass()
@@ -157,7 +164,8 @@ class LogCheck:
         if self.is_witness:
             passed.add(self._replica.name)
         if _is_majority(len(passed.intersection(status.keepers)), status):
-            self._confirmed_until, self._was_confirmed = clock() + TRUST, True
+            self._confirmed_until = clock() + TRUST
+            self._was_confirmed = True
             self.has_seen_loss = False
 
     async def _contains(self, status: LogStatus, index: int, digest: str) -> bool:

@@ -54,7 +54,8 @@ async def nats_log(
     client: Client,
 ) -> Log:
     """The log in NATS, not yet started. Raises MetadataFailed."""
-    membership, me = client.membership, Member(identity.id, client.membership.me.address)
+    membership = client.membership
+    me = Member(identity.id, client.membership.me.address)
     generation = stored_generation(database)
     password = _password(cluster)
     tls = nats_tls(cluster)

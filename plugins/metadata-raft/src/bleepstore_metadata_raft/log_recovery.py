@@ -226,4 +226,5 @@ class LogRecovery:
         except LogUnavailable as error:
             raise Unavailable(f"the log does not answer: {error}") from error
         self._writer.check.reset()
-        self._ahead, self._positions = "", {}
+        self._ahead = ""
+        self._positions = {}

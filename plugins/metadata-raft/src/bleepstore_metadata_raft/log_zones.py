@@ -51,11 +51,13 @@ class LogZones:
     async def spread(self, log: Log, roster: Roster) -> None:
         """Move one copy out of a zone that has most of them, if that is safe. Raises LogUnavailable."""
         if self._number != roster.number:
-            self._number, self._attempts = roster.number, 0
+            self._number = roster.number
+            self._attempts = 0
         if not roster.sites or self._attempts >= ATTEMPTS:
             return
         status = await log.status()
-        members, sites = roster.members, roster.sites
+        members = roster.members
+        sites = roster.sites
         self._warn(large_zone_warnings(members, sites) if status.copies > 1 else [])
         zone = crowded_zone(status, members, sites)
         is_whole = len(status.members) == len(status.keepers) == status.copies

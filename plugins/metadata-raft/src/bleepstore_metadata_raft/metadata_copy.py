@@ -77,7 +77,8 @@ async def _copy_if_intact(database: Path, target: Path) -> None:
 
 def keep_replaced(database: Path) -> None:
     """Keep a copy of a database that a new log replaces, because it may have writes of its own."""
-    partial, kept = _new_path(database), database.with_name(f"{database.name}-replaced")
+    partial = _new_path(database)
+    kept = database.with_name(f"{database.name}-replaced")
     try:
         _copy(database, partial)
         partial.replace(kept)
@@ -117,7 +118,8 @@ async def fetch_copy(
     have a later generation of the log, and need not be in service. ``progress``: makes the other nodes keep
     the entries that follow the copy. The caller ends it after it has used the copy.
     """
-    members, target = [Member("", address) for address in addresses], _new_path(database)
+    members = [Member("", address) for address in addresses]
+    target = _new_path(database)
     path = "/copy/new-log" if of_new_log else "/copy"
     progress = progress or CopyProgress()
     try:

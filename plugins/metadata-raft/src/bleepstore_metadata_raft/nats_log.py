@@ -60,7 +60,8 @@ BATCH = 32
 """Maximum number of entries that are read together."""
 SERVER_SILENCE = 3_000_000_000
 """Nanoseconds without a heartbeat after which a server counts as silent. Servers send one each second."""
-SERVERS, REMOVE_SERVER = "$SYS.REQ.SERVER.PING.JSZ", "$JS.API.SERVER.REMOVE"
+SERVERS = "$SYS.REQ.SERVER.PING.JSZ"
+REMOVE_SERVER = "$JS.API.SERVER.REMOVE"
 EVACUATE = f"$JS.API.STREAM.PEER.EVACUATE.{STREAM}"
 """See https://docs.nats.io/reference/jetstream/api/stream/evacuate-peer. Since NATS 2.15."""
 
@@ -321,14 +322,19 @@ class NatsLog(Log):
         This does not use a JetStream consumer. Any server may run the consumer, it ends with this server, and
         only the leader of all streams can start a new one. So nodes would fall behind during two elections.
         """
-        is_open, missing, missed_since = False, 0.0, math.inf
+        is_open = False
+        missing = 0.0
+        missed_since = math.inf
         self._sent.forget_appended()
         while True:
             if entries := self._sent.after(after):
                 yield entries
-                after, missing, missed_since = entries[-1][0], 0.0, math.inf
+                after = entries[-1][0]
+                missing = 0.0
+                missed_since = math.inf
                 continue
-            task, news = asyncio.current_task(), self._news
+            task = asyncio.current_task()
+            news = self._news
             if task is not None and task.cancelling():
                 raise asyncio.CancelledError  # the client loses a cancellation if an answer arrives at once
             try:
@@ -353,7 +359,8 @@ class NatsLog(Log):
                 continue
             if entries:
                 yield entries
-                after, missing = entries[-1][0], 0.0
+                after = entries[-1][0]
+                missing = 0.0
             elif self._last > after:  # the leader will have the entry soon, or the entry was deleted
                 missing = 2 * missing + 0.001
                 await asyncio.sleep(min(missing, RETRY_DELAY))

@@ -126,7 +126,9 @@ class NatsServer:
         self._verifiable = None if tls is None else VerifiableRoutes(tls)
         self._own_host = ""
         """With TLS: the host in the certificate under which other servers dial this one."""
-        self._started, self._short_runs, self._last_error = 0.0, 0, ""
+        self._started = 0.0
+        self._short_runs = 0
+        self._last_error = ""
         self._read = 0
         """Bytes of the output that were already searched for faults."""
         self.fault = ""
@@ -184,7 +186,8 @@ class NatsServer:
         return frozenset(routes) if self._verifiable is None else await self._verifiable.translate(routes)
 
     def _write_configuration(self) -> None:
-        user, password = user_of(self.generation), self._password
+        user = user_of(self.generation)
+        password = self._password
         probe = PROBE.format(user=USER, password=password) if self.generation else ""
         text = CONFIGURATION.format(
             **self._listening,
@@ -264,7 +267,8 @@ class NatsServer:
         If the process could not write to its disk, it is terminated as soon as there is enough space.
         """
         assert self._process is not None
-        output, self.fault = self._folder / "server.log", ""
+        output = self._folder / "server.log"
+        self.fault = ""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(OUTPUT_INTERVAL):
@@ -294,7 +298,9 @@ class NatsServer:
         for task in self._tasks:
             task.cancel()
             await asyncio.wait((task,))
-        self._tasks, self._short_runs, self.fault = [], 0, ""
+        self._tasks = []
+        self._short_runs = 0
+        self.fault = ""
         process, self._process = self._process, None
         if process is None or process.returncode is not None:
             return

@@ -43,7 +43,9 @@ class NatsTls:
         present_certificate(context, tls.certificate, tls.key)
         self.context: ssl.SSLContext = context
         """For connections to a server. It accepts the certificates that internal HTTP accepts."""
-        self._cluster, self._certificate, self._key = cluster, tls.certificate, tls.key
+        self._cluster = cluster
+        self._certificate = tls.certificate
+        self._key = tls.key
         self._files = {"certificate": _quoted(tls.certificate), "key": _quoted(tls.key)}
 
     def own_host(self) -> str:

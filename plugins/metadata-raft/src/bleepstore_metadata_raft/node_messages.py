@@ -60,7 +60,8 @@ class NodeMessages:
         """The reason for an outage of the log, if there is one."""
         if not self._faults:
             return NO_QUORUM
-        nodes, faults = ", ".join(sorted(self._faults)), ", ".join(sorted({*self._faults.values()}))
+        nodes = ", ".join(sorted(self._faults))
+        faults = ", ".join(sorted({*self._faults.values()}))
         return CANNOT_WRITE.format(nodes=nodes, fault=faults)
 
     @property
@@ -146,7 +147,8 @@ class NodeMessages:
         )
         # A new disk that replaces a member needs its hold before the roster knows this disk.
         self.holds.process_message(node, report)
-        service, now = self._service, clock()
+        service = self._service
+        now = clock()
         member = service.roster.members.get(node)
         if node == service.me:
             self.connected.set()

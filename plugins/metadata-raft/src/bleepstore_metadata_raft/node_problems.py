@@ -94,7 +94,8 @@ def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
 
 def _single_copy(engine: RaftEngine) -> Iterator[Problem]:
     """The keeper reports this, because the command in the remedy gets the paths of the reporting node."""
-    members, me = engine.membership.members, engine.membership.me.id
+    members = engine.membership.members
+    me = engine.membership.me.id
     if engine.log_role is LogRole.KEEPER and len(members) >= MIN_CLUSTERED:
         yield Problem(
             kind="log-single-copy",
@@ -131,7 +132,8 @@ class LogCopies:
     async def check(self, log: Log, membership: Membership) -> Iterable[Problem]:
         """Raises LogUnavailable."""
         if self._number != membership.number:
-            self._number, self._seen = membership.number, {}
+            self._number = membership.number
+            self._seen = {}
         for sample in range(SAMPLES):
             await asyncio.sleep(SAMPLE_INTERVAL if sample else 0)
             status = await log.status()

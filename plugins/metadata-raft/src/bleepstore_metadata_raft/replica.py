@@ -148,7 +148,8 @@ class Replica:
         self._state.load()
         self._state.bucket_seq = self._state.seq  # an earlier value would make old caches valid again
         if self._read_note(NODE) is None:  # the database may come from a single server
-            self.joined, self._state.applied = False, 0
+            self.joined = False
+            self._state.applied = 0
         self._chain = bytes.fromhex(self._read_note(CHAIN) or "")
         self.roster.load(self._read_note(CLUSTER) or {"members": {}, "number": 0})
         self.generation = _read_generation(self._connection)
@@ -212,8 +213,11 @@ class Replica:
 
     def apply(self, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
         """Apply entries in one transaction. After an error nothing has changed."""
-        done, hashes, level = [], {}, self.level
-        connection, state = self._connection, self._state
+        done = []
+        hashes = {}
+        level = self.level
+        connection = self._connection
+        state = self._state
         connection.execute("BEGIN IMMEDIATE")
         try:
             for index, entry in entries:
@@ -315,7 +319,8 @@ class Replica:
             with self._synced():
                 source.backup(self._connection)
         keep_seals(self._connection)  # after a start on a full disk, it may have no triggers yet
-        self.joined, self.store_id = True, store
+        self.joined = True
+        self.store_id = store
         self._reload()
 
     def begin_generation(self, generation: Generation) -> None:

@@ -90,11 +90,13 @@ class Roster:
         if done and note["kind"] in ("in", "beat"):
             self._set_healed(note)
         if (first := min(self.serving, default="")) != self.chosen:
-            self.chosen, self.choice = first, index
+            self.chosen = first
+            self.choice = index
         return done
 
     def _apply(self, index: int, note: Mapping[str, Any]) -> bool:
-        node, kind = note["node"], note["kind"]
+        node = note["node"]
+        kind = note["kind"]
         if kind == "in":
             return self._add(index, node, note["address"], note["disk"])
         if kind == "remove":
@@ -187,7 +189,8 @@ class Roster:
         This is refused if the node has sent a heartbeat since then, or if the proposer itself is out of
         service or has not sent enough heartbeats.
         """
-        member, witness = self.members.get(node), self.members[proposer]
+        member = self.members.get(node)
+        witness = self.members[proposer]
         if member is None or not member.in_service or not witness.in_service or member.beats[0] != seen:
             return False
         if node != proposer and (len(witness.beats) < WITNESS_BEATS or witness.beats[-1] <= seen):

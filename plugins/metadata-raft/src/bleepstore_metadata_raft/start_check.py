@@ -54,7 +54,9 @@ class StartCheck:
         """
         me = self._client.membership.me.address
         known = {me, *await self._others()}
-        others, refused, asked = known - {me}, set[str](), set[str]() if asks_itself else {me}
+        others = known - {me}
+        refused = set[str]()
+        asked = set[str]() if asks_itself else {me}
         while addresses := sorted(known - asked):
             asked.update(addresses)
             for address, answer in zip(

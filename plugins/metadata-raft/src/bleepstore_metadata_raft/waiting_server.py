@@ -30,7 +30,8 @@ class WaitingServer:
         """Idempotent. Raises MetadataFailed."""
         if self._listening is not None:
             return
-        cluster, address = self._cluster, self._cluster.bind_addr
+        cluster = self._cluster
+        address = self._cluster.bind_addr
         secret = cluster.secret.reveal().encode()
         server = InternalServer("", secret, self._routes, server_context(cluster.tls))
         self._listening = contextlib.AsyncExitStack()

@@ -279,7 +279,8 @@ class LogWriter(CommandQueue):
 
     def take(self) -> list[QueuedCommand]:
         """Remove the commands for one entry from the queue."""
-        jobs, size = [self._pending.popleft()], 0
+        jobs = [self._pending.popleft()]
+        size = 0
         while self._pending and len(jobs) < COMMANDS:
             size += jobs[-1].weight
             if size + self._pending[0].weight > BYTES:
@@ -375,11 +376,13 @@ class LogWriter(CommandQueue):
 
     def set_halt(self, reason: str) -> None:
         """Refuse all commands and leave service for this reason. An empty one ends this."""
-        self.halt, self.refusal = reason, reason or None
+        self.halt = reason
+        self.refusal = reason or None
 
     def _process(self, applied: Applied) -> None:
         """Process the note of an entry that was applied. If this node has proposed it, store its results."""
-        entry, service = applied.entry, self.service
+        entry = applied.entry
+        service = self.service
         service.applied = applied.index
         if applied.skipped:
             return
@@ -431,7 +434,8 @@ class LogWriter(CommandQueue):
 
     def _tick(self) -> None:
         """Answer commands that all nodes have applied, and propose notes that are due."""
-        now, service = clock(), self.service
+        now = clock()
+        service = self.service
         self.clocks.update(now)
         service.must_stay_out = bool(self.clocks.fault or self.halt)
         self._answer_applied(now)

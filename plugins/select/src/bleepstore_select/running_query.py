@@ -127,7 +127,8 @@ class RunningQuery:
 
     async def _supervise(self, held: ExitStack) -> None:
         """Run the process until it has answered, has failed, has reached the timeout or is not needed."""
-        reads, results = socket.socketpair(), socket.socketpair()
+        reads = socket.socketpair()
+        results = socket.socketpair()
         for end in (*reads, *results):
             held.enter_context(end)
             with suppress(OSError):
@@ -155,7 +156,8 @@ class RunningQuery:
             await asyncio.to_thread(process.wait)
 
     def _spawn(self, reads: socket.socket, results: socket.socket) -> subprocess.Popen[bytes]:
-        settings, descriptors = self._settings, (reads.fileno(), results.fileno())
+        settings = self._settings
+        descriptors = (reads.fileno(), results.fileno())
         numbers = (*descriptors, self._x.loaded_object.size, len(self._x.document))
         limits = (settings.memory, settings.record_bytes, settings.threads or min(processors(), MAX_THREADS))
         with reads, results:
@@ -196,7 +198,8 @@ class RunningQuery:
                 raise S3Error("RequestTimeout", message)
 
     async def _serve_reads(self, reads: socket.socket) -> None:
-        x, record = self._x, self._x.loaded_object
+        x = self._x
+        record = self._x.loaded_object
         with suppress(EOFError):
             await self._send(reads, x.document)
             while True:

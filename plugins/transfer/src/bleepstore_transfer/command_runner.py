@@ -98,7 +98,8 @@ async def run_on_store(
 @contextlib.contextmanager
 def _cancelled_by_signals() -> Iterator[list[int]]:
     """The first signal cancels the current task, a second one ends the process. Yields received signals."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    loop = asyncio.get_running_loop()
+    task = asyncio.current_task()
     assert task is not None
     caught: list[int] = []
 

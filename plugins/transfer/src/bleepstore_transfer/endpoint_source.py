@@ -39,7 +39,8 @@ class EndpointSource(Source):
 
     async def _buckets(self) -> list[tuple[str, str]]:
         """The buckets of the server, each with its name in this store. Raises CommandFailed."""
-        client, bucket = self._endpoint.client, self._place.bucket
+        client = self._endpoint.client
+        bucket = self._place.bucket
         try:
             if bucket is not None:
                 # The reply to a refused HeadBucket has no reason, so send a listing instead.
@@ -89,7 +90,8 @@ class EndpointSource(Source):
 
     async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
         """Raises ObjectFault also if the object changed after it was listed."""
-        client, at = self._endpoint.client, self._address(item)
+        client = self._endpoint.client
+        at = self._address(item)
         pinned = {"IfMatch": f'"{item.etag}"'} if item.etag else {}
         answer = await self._endpoint.call(client.get_object, **at, **pinned, ChecksumMode="ENABLED")
         try:
@@ -129,7 +131,8 @@ class EndpointSource(Source):
 
     async def _pieces(self, body: Any, size: int, at: dict[str, str]) -> AsyncGenerator[bytes, None]:
         """Yield the bytes. If the connection breaks and the ETag is known, request the rest."""
-        passed, left = 0, RETRIES if "IfMatch" in at else 0
+        passed = 0
+        left = RETRIES if "IfMatch" in at else 0
         while True:
             try:
                 while piece := await self._endpoint.call(body.read, amt=PIECE):
@@ -150,7 +153,8 @@ class EndpointSource(Source):
 
 
 def _lock(answer: dict[str, Any]) -> Lock | None:
-    mode, until = answer.get("ObjectLockMode"), answer.get("ObjectLockRetainUntilDate")
+    mode = answer.get("ObjectLockMode")
+    until = answer.get("ObjectLockRetainUntilDate")
     hold = True if answer.get("ObjectLockLegalHoldStatus") == "ON" else None
     if mode in MODES and until is not None:
         return Lock(mode=mode, until=round(until.timestamp() * 1000), hold=hold)

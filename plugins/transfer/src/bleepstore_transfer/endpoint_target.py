@@ -99,14 +99,16 @@ class EndpointTarget(Target):
 
     async def put(self, bucket: BucketRecord, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
         """The server compares the bytes with their digests. Raises Failed."""
-        at, part = self._at(bucket, row), max(PART, -(-row.size // PARTS))
+        at = self._at(bucket, row)
+        part = max(PART, -(-row.size // PARTS))
         _EXPIRES.set(row.properties.attributes.headers.get("expires"))
         if part > PART:  # one such object at a time, because a whole part is in memory
             async with self._large:
                 await self._put_parts(at, row, part, pieces)
         elif row.size <= part:
             body = b"".join([piece async for piece in pieces])
-            put, given = self._endpoint.client.put_object, {**at, **_described(row)}
+            put = self._endpoint.client.put_object
+            given = {**at, **_described(row)}
             await self._offer(put, self._offers(row), **given, Body=body, ContentMD5=_md5(body))
         else:
             await self._put_parts(at, row, part, pieces)
@@ -114,7 +116,8 @@ class EndpointTarget(Target):
     def _offers(self, row: ObjectRecord, *, parts: bool = False) -> Offers:
         """Arguments for storage class and checksum. ``parts`` is set for a multipart upload."""
         offers: dict[str, Mapping[str, Any]] = {}
-        label, checksum = row.properties.attributes.storage_class, row.properties.attributes.checksum
+        label = row.properties.attributes.storage_class
+        checksum = row.properties.attributes.checksum
         if label != "STANDARD":
             offers[label] = {"StorageClass": label}
         if checksum is None or checksum.type != FULL_OBJECT:
@@ -153,7 +156,9 @@ class EndpointTarget(Target):
     async def _put_parts(
         self, at: dict[str, str], row: ObjectRecord, size: int, pieces: AsyncGenerator[bytes, None]
     ) -> None:
-        client, call, offers = self._endpoint.client, self._endpoint.call, self._offers(row, parts=True)
+        client = self._endpoint.client
+        call = self._endpoint.call
+        offers = self._offers(row, parts=True)
         checksum = row.properties.attributes.checksum
         name = checksum.algorithm if checksum is not None else ""
 
@@ -167,7 +172,8 @@ class EndpointTarget(Target):
 
         async def send(body: bytes) -> None:
             nonlocal upload, summed
-            number, known = len(parts) + 1, {}
+            number = len(parts) + 1
+            known = {}
             if summed is not None:
                 running = checksummer(name)
                 running.update(body)
@@ -185,13 +191,15 @@ class EndpointTarget(Target):
             parts.append({"PartNumber": number, "ETag": answer["ETag"], **known})
 
         try:
-            waiting, held = [], 0
+            waiting = []
+            held = 0
             async for piece in pieces:
                 waiting.append(piece)
                 held += len(piece)
                 if held >= size:  # parts may have different sizes
                     await send(b"".join(waiting))
-                    waiting, held = [], 0
+                    waiting = []
+                    held = 0
             if waiting:
                 await send(b"".join(waiting))
             whole: Offers = {}

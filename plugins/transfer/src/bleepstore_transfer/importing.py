@@ -75,13 +75,15 @@ def _arrange(options: Namespace) -> None:
     is_source = word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word))
     has_option = options.config is not None
     if (is_source and (has_option or options.is_store_configured())) or (has_option and options.into):
-        options.directory, options.source = None, word
+        options.directory = None
+        options.source = word
 
 
 def run(options: Namespace) -> int:
     merge_prefixes(options)
     _check(options)
-    work, preview = partial(_import, options), partial(_preview, options)
+    work = partial(_import, options)
+    preview = partial(_preview, options)
     if options.source is not None and not _is_from_server(options):
         remedy = "upload files with `aws s3 sync`, or import from a running server with s3://"
         if reason := system.not_on_windows("import from a folder or a volume of MinIO", remedy):
@@ -305,7 +307,8 @@ def _source(options: Namespace, report: Report) -> Source:
     from bleepstore_transfer.endpoint_source import EndpointSource
     from bleepstore_transfer.version_source import VersionSource
 
-    place, kind = _place(options), VersionSource if options.replica else EndpointSource
+    place = _place(options)
+    kind = VersionSource if options.replica else EndpointSource
     return kind(s3_endpoint.Endpoint(options), place, options.into, report)
 
 

@@ -73,9 +73,11 @@ class Importer:
         self._dry_run: bool = options.dry_run
         gateway = gateway_of(services)
         self._dated_upstream = gateway is not None and gateway.storage.repeats_tokens
-        self._backend, self._outside = CircuitBreaker(), CircuitBreaker()
+        self._backend = CircuitBreaker()
+        self._outside = CircuitBreaker()
         self._large = asyncio.Semaphore(AT_ONCE)
-        self._level_lock, self._may_lack_level = asyncio.Lock(), services.metadata.replicated
+        self._level_lock = asyncio.Lock()
+        self._may_lack_level = services.metadata.replicated
 
     async def import_item(self, bucket: BucketRecord | None, item: Item) -> None:
         """Copy an item if the store does not have it. Report errors that concern only this item.
@@ -173,7 +175,8 @@ class Importer:
         pieces: AsyncGenerator[bytes, None],
         replica: Replica | None,
     ) -> None:
-        services, attributes = self._services, opened.attributes
+        services = self._services
+        attributes = opened.attributes
         if not opened.has_class:
             attributes = replace(attributes, storage_class=bucket.default_storage_class)
         received = await services.objects.receive(
@@ -183,7 +186,8 @@ class Importer:
         # The command has the current time, from which retentions and the age of the replaced version count.
         # The time of the item is in `modified`. Nodes of earlier releases cannot read that field, but in a
         # cluster with such nodes, no bucket has versioning.
-        versioned, modified = VERSIONING in bucket.documents, max(item.modified, 0)
+        versioned = VERSIONING in bucket.documents
+        modified = max(item.modified, 0)
         if versioned and (received.encryption is not None or not item.size or modified > services.clock()):
             await self._record_write_times()  # otherwise the name of the blob shows the time
         await received.commit(

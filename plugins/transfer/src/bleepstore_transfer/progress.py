@@ -45,7 +45,8 @@ class Progress:
         """The completed part, 0 to 1. ``None`` while the totals are incomplete."""
         if not self.counted or not self.objects_of:
             return None
-        done, whole = self.objects, self.objects_of
+        done = self.objects
+        whole = self.objects_of
         if self.bytes_of:
             # Each object takes some time in addition to its bytes: about as much as 16 KiB.
             done = (done << 14) + self.moved + self.spared
@@ -53,7 +54,8 @@ class Progress:
         return min(done / whole, 1.0)
 
     def __str__(self) -> str:
-        spent, fraction = self.clock() - self._began, self.fraction
+        spent = self.clock() - self._began
+        fraction = self.fraction
         words = [
             counted(self.objects, "object")
             if fraction is None

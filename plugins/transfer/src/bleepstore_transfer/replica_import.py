@@ -151,7 +151,8 @@ class ReplicaImporter(Importer):
         if not any(step.kind == NEW for step in steps):
             return steps
         # Versions that are queued later cannot be among the items, which were listed before.
-        unsent, end = history.unsent, monotonic() + self._timeout
+        unsent = history.unsent
+        end = monotonic() + self._timeout
         while unsent & history.unsent:
             if monotonic() >= end:
                 self._timeout = 0.0

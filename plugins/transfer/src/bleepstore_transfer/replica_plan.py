@@ -42,7 +42,8 @@ class Step(NamedTuple):
 
 def plan(items: Sequence[Item], history: KeyHistory, originals: Mapping[Item, str | None]) -> list[Step]:
     """``items``: all versions of a key, the oldest first. ``originals``: the ids in their metadata."""
-    steps, oldest_above = [], None
+    steps = []
+    oldest_above = None
     for step in reversed(list(_compare(items, history, originals))):
         if step.replica and step.item.marker and oldest_above and oldest_above <= step.replica.modified:
             # It may be a marker of this store that arrived late, and has no entry in the ledger.
@@ -75,9 +76,12 @@ def _compare(
     }
     passed: set[int] = set()
     """The seqs of the versions whose copies are below the current item."""
-    modified, position = -1, 0
+    modified = -1
+    position = 0
     for item in items:
-        version, digest, original = item.version or "", _digest(item), originals.get(item)
+        version = item.version or ""
+        digest = _digest(item)
+        original = originals.get(item)
         if version in history.copies:
             passed.add(history.copies[version])
             yield Step(item, SENT)

@@ -101,14 +101,17 @@ class SettingsImport:
 
     async def _read(self, there: str, bucket: str) -> dict[Setting, bytes]:
         """The documents that are set at the source."""
-        documents, unknown, problem = {}, list[str](), ""
+        documents = {}
+        unknown = list[str]()
+        problem = ""
         for setting in self._source.known:
             try:
                 if document := await self._source.read(there, setting):
                     documents[setting] = document
             except Failed as error:
                 if not error.answered:
-                    unknown, problem = ["settings"], str(error)
+                    unknown = ["settings"]
+                    problem = str(error)
                     break
                 unknown.append(setting.name)
                 problem = "the keys may not read them"
@@ -155,7 +158,8 @@ class StoreSettings:
 
     def __init__(self, services: Services | None, report: Report) -> None:
         """``services``: ``None`` for a dry run without a store."""
-        self._report, self._services = report, services
+        self._report = report
+        self._services = services
         self._client = None if services is None else _own_client(services)
         self._unprotected: set[str] = set()
         """The buckets that did not get the versioning or the object lock of their source."""
@@ -220,5 +224,6 @@ def _own_client(services: Services) -> Client:
     services, addressing = replace(services, authenticators=(_FirstAccount(),)), Addressing(())
     pipeline = Pipeline(services, services.shared[Registry].built_in_table(), addressing)
     entry = S3Entry(pipeline.answer, services, no_other_paths)
-    auth, region = services.settings.auth, default_region(services.settings)
+    auth = services.settings.auth
+    region = default_region(services.settings)
     return Client(AsgiTransport(entry, scheme="https"), auth.access_key, auth.secret_key, region)

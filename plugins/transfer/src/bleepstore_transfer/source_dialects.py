@@ -42,7 +42,8 @@ async def dialect_of_server(options: Namespace, endpoint: Endpoint) -> SourceDia
 class Translator:
     def __init__(self, options: Namespace, dialect: SourceDialect | None, services: Services | None) -> None:
         """Prints which rules the store has. ``services``: ``None`` for a dry run without a store."""
-        self._dialect, self._is_active = dialect or SourceDialect(), False
+        self._dialect = dialect or SourceDialect()
+        self._is_active = False
         if dialect is None:
             return
         server = options.settings.server

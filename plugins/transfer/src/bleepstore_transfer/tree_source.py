@@ -89,9 +89,11 @@ class TreeSource(Source):
     # --- the index --------------------------------------------------------------------------------------
 
     def _indexed(self, only: Collection[str], prefix: str) -> Iterator[Item]:
-        base, mine = self._root, None
+        base = self._root
+        mine = None
         if self._into is not None:
-            base, mine = self._root.absolute().parent, self._root.absolute().name
+            base = self._root.absolute().parent
+            mine = self._root.absolute().name
         if not (base / INDEX).is_file():
             return
         of_path: dict[int, int] = {}

@@ -33,7 +33,8 @@ async def verified(
     checksum = record.properties.attributes.checksum
     if checksum is not None and checksum.type != FULL_OBJECT:
         checksum = None  # a checksum of the parts cannot be compared with the bytes
-    digests, damage = RunningDigests(None if checksum is None else checksum.algorithm), ""
+    digests = RunningDigests(None if checksum is None else checksum.algorithm)
+    damage = ""
     async with aclosing(pieces):
         try:
             async for piece in pieces:

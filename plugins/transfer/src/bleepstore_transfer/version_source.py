@@ -101,7 +101,8 @@ def _add_order(http_response: Any, parsed: dict[str, Any], **_: object) -> None:
 
 def _entries(page: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """The versions and delete markers of a page, in the order of the reply."""
-    versions, markers = page.get("Versions", ()), page.get("DeleteMarkers", ())
+    versions = page.get("Versions", ())
+    markers = page.get("DeleteMarkers", ())
     order = [False] * len(versions) + [True] * len(markers)
     if sorted(page[_ORDER]) == order:  # not so if the elements have a namespace prefix
         order = page[_ORDER]

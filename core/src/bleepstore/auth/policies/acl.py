@@ -176,7 +176,8 @@ def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> byte
 
 def _grantees(header: str, value: str, services: Services) -> Iterable[str]:
     """``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
-    accounts, any_name = services.accounts, is_lenient(services)
+    accounts = services.accounts
+    any_name = is_lenient(services)
     for item in value.split(","):
         kind, _, quoted = item.strip().partition("=")
         name = quoted.strip()

@@ -16,8 +16,11 @@ from bleepstore.auth.policies.controls import CONTROLS, ENFORCED, ownership, pub
 from bleepstore.exchange import Access, Authorizer
 from bleepstore.metadata import UploadRecord
 
-_ALLOW, _ABSTAIN = Decision.ALLOW, Decision.ABSTAIN
-_SIGNED, _OWNER, _WRITE = AclRight.SIGNED, AclRight.OWNER, AclRight.WRITE
+_ALLOW = Decision.ALLOW
+_ABSTAIN = Decision.ABSTAIN
+_SIGNED = AclRight.SIGNED
+_OWNER = AclRight.OWNER
+_WRITE = AclRight.WRITE
 _BUCKET = Scope.BUCKET
 _OF_BUCKET_OWNERS = frozenset(
     {"s3:AbortMultipartUpload", "s3:GetIncompleteUpload", "s3:ListMultipartUploadParts"}
@@ -32,7 +35,9 @@ class AclAuthorizer(Authorizer):
         self._acls = acls
 
     async def authorize(self, access: Access) -> Decision:
-        acls, public, bucket = self._acls, True, access.bucket
+        acls = self._acls
+        public = True
+        bucket = access.bucket
         services = access.exchange.services
         if bucket is not None and (services.dialect is not None or not CONTROLS.isdisjoint(bucket.documents)):
             acls = await ownership(services, bucket) != ENFORCED
@@ -48,7 +53,8 @@ def _allows(access: Access, *, acls: bool, public: bool) -> bool:
     """``acls``: ACLs are enabled. ``public``: public ACLs have an effect (Block Public Access)."""
     account = access.identity.account
     me = account.id if account is not None else None
-    permission, bucket = access.permission, access.bucket
+    permission = access.permission
+    bucket = access.bucket
     if permission.right is _SIGNED:
         return me is not None
     if bucket is None:

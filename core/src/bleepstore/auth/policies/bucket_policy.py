@@ -112,7 +112,8 @@ def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> St
     resources = read_patterns(
         item, "Resource", lambda text: _resource(text, bucket, any_name=principals.any_name)
     )
-    about, is_invented = _about(actions, resources, bucket), _NO_RESOURCE in resources.patterns
+    about = _about(actions, resources, bucket)
+    is_invented = _NO_RESOURCE in resources.patterns
     if not (actions.negated or resources.negated or about or is_invented):
         raise malformed("Action does not apply to any resource(s) in statement")
     if principals.strict and not is_invented:
@@ -147,7 +148,8 @@ def _services(principal: Any) -> frozenset[str]:
 
 def _about(actions: PatternSet, resources: PatternSet, bucket: str) -> set[str]:
     """The actions that apply to one of the resources: to the bucket, or to objects in it."""
-    has_keys, has_bucket = resources.has_keys(), resources.has(ARN + bucket)
+    has_keys = resources.has_keys()
+    has_bucket = resources.has(ARN + bucket)
     matching = _ACTIONS.matching(actions.patterns)
     named = set(ACTIONS) - matching if actions.negated else matching
     return {action for action in named if (has_keys if action in OBJECT_ACTIONS else has_bucket)}
@@ -189,7 +191,8 @@ class _Principals:
 
         The ARN of a user of the first account means the user to whom the policy is bound.
         """
-        accounts, binding = self.accounts, self.binding
+        accounts = self.accounts
+        binding = self.binding
         if binding is not None and name in binding.users:
             return binding.users[name]
         account = accounts.by_id(name) or accounts.by_number(name)

@@ -33,7 +33,8 @@ Value: TypeAlias = "str | tuple[str, ...] | None"
 """The value of a key in a request; ``None`` if the request does not have the key."""
 _Read: TypeAlias = "Callable[[Access, str], Value]"
 COPY_SOURCE = "s3:x-amz-copy-source"
-_OBJECT_TAG_KEYS, _TAG_KEYS = "s3:requestobjecttagkeys", "aws:tagkeys"
+_OBJECT_TAG_KEYS = "s3:requestobjecttagkeys"
+_TAG_KEYS = "aws:tagkeys"
 USER_ID = "aws:userid"
 _LISTINGS = frozenset(
     {"ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "ListFolder"}
@@ -133,7 +134,8 @@ def _listed(name: str) -> _Read:
 
 def _region(access: Access, _: str) -> str:
     """The region of the bucket. Clients choose the region of their signature, so it proves nothing."""
-    settings, bucket = access.exchange.services.settings, access.bucket
+    settings = access.exchange.services.settings
+    bucket = access.bucket
     return default_region(settings) if bucket is None else region_of(settings, bucket)
 
 
@@ -151,7 +153,8 @@ def _signature_age(access: Access, key: str) -> str | None:
 
     Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/bucket-policy-s3-sigv4-conditions.html
     """
-    x, kind = access.exchange, _auth_type(access, key)
+    x = access.exchange
+    kind = _auth_type(access, key)
     if kind in (None, "REST-HEADER"):
         return None
     if access.identity.signature == "AWS":
@@ -208,7 +211,8 @@ def _existing_tag(access: Access, name: str) -> str | None:
 
 def _tag_facts(access: Access, key: str) -> dict[str, str | None]:
     """The inverse of :func:`~bleepstore.auth.policy_terms.request_tag_facts`."""
-    facts, prefix = access.facts or {}, f"{key}/"
+    facts = access.facts or {}
+    prefix = f"{key}/"
     return {name.removeprefix(prefix): facts[name] for name in facts if name.startswith(prefix)}
 
 
@@ -234,7 +238,8 @@ def _tags(text: str) -> Mapping[str, str]:
 
 def _user_id(access: Access, _: str) -> str | None:
     """The ``UserId`` that GetCallerIdentity returns. An account has its account number."""
-    account, user = access.identity.account, access.identity.user
+    account = access.identity.account
+    user = access.identity.user
     return user.id if user is not None else account.number if account is not None else None
 
 
@@ -244,7 +249,8 @@ def _user_name(access: Access, _: str) -> str | None:
 
 
 def _principal_arn(access: Access, _: str) -> str | None:
-    account, user = access.identity.account, access.identity.user
+    account = access.identity.account
+    user = access.identity.user
     if user is not None:
         return user.arn
     return f"arn:aws:iam::{account.number}:root" if account is not None else None

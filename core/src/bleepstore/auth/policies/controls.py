@@ -155,7 +155,8 @@ async def owner_and_acl(x: Exchange) -> tuple[str, bytes | None]:
     requires it, it is the owner of the bucket. Raises S3Error AccessControlListNotSupported, AccessDenied (a
     public ACL that is blocked), and the errors of ``acl.object_acl_from_headers``.
     """
-    account, bucket_owner = x.identity.account, x.loaded_bucket.owner
+    account = x.identity.account
+    bucket_owner = x.loaded_bucket.owner
     # Objects that the administrator uploads to a bucket of another account must be visible to that account.
     owner = bucket_owner if account is None or account.is_administrator else account.id
     if owner == bucket_owner and not acl.has_acl_headers(x):

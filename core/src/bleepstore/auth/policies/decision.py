@@ -20,7 +20,9 @@ from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 
-_ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
+_ALLOW = Decision.ALLOW
+_DENY = Decision.DENY
+_ABSTAIN = Decision.ABSTAIN
 _OF_SIGNATURE = ("x-amz-content-sha256", "x-amz-date", "x-amz-security-token")
 
 
@@ -110,7 +112,8 @@ async def decide_by_policies(access: Access, resource: str) -> Decision:
 
     An account has all rights, unless its session has a policy. The caller checks which account it is.
     """
-    decision, identity = _ALLOW, access.identity
+    decision = _ALLOW
+    identity = access.identity
     if identity.user is not None:
         decision = await _user_policy().user_decision(access, identity.user, resource)
         if decision is _ABSTAIN and not access.rule:

@@ -47,7 +47,8 @@ class _Resources(PatternSet):
 
 
 def with_bucket_suffix(statement: Statement, suffix: str) -> Statement:
-    patterns, negated = statement.resources.patterns, statement.resources.negated
+    patterns = statement.resources.patterns
+    negated = statement.resources.negated
     resources = _Resources(patterns, negated, suffix, protects=statement.allow is negated)
     return replace(statement, resources=resources) if suffix else statement
 

@@ -39,7 +39,8 @@ async def copy_refusal(
     facts = upload_facts(properties.attributes, properties.tags) | {
         COPY_SOURCE: f"{bucket.name}/{source.key}"
     }
-    reads, writes = [READ_OBJECT], [WRITE]
+    reads = [READ_OBJECT]
+    writes = [WRITE]
     if properties.tags is not None:
         reads.append(READ_TAGS)
         writes.append(SET_NEW_TAGS)
@@ -55,9 +56,12 @@ async def copy_refusal(
     for permission in (*reads, *writes):
         access = Access(identity=x.identity, permission=permission, bucket=bucket, exchange=x)
         if permission in reads:
-            access.object, access.key, access.version = source, source.key, version
+            access.object = source
+            access.key = source.key
+            access.version = version
         else:
-            access.key, access.facts = key, facts
+            access.key = key
+            access.facts = facts
         if not await is_allowed(access):
             return refusal(access)
     account = x.identity.account

@@ -36,7 +36,9 @@ _PREFIX = "s3:prefix"
 _KNOWN = (_PREFIX, "aws:user", "aws:principal")
 """The beginnings of the condition keys whose values do not depend on the request."""
 _SAMPLE = str.maketrans({"*": "x", "?": "x"} | {mark: text for text, mark in LITERAL_MARKS.items()})
-_ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
+_ALLOW = Decision.ALLOW
+_DENY = Decision.DENY
+_ABSTAIN = Decision.ABSTAIN
 
 
 @dataclass(slots=True, kw_only=True)
@@ -147,13 +149,18 @@ class _Rights:
     """The rights of one principal at the source and at the target."""
 
     def __init__(self, x: Exchange, identity: Identity, source: _Place, target: _Place) -> None:
-        self._x, self._identity, self._source, self._target = x, identity, source, target
+        self._x = x
+        self._identity = identity
+        self._source = source
+        self._target = target
         self._policies = [policy.statements for policy in required_policies(identity, x.services.dialect)]
         """The policies of the key, the boundary and last the user. Each must allow a request."""
 
     async def changes(self, folders: Sequence[tuple[str, str]]) -> tuple[bool, bool]:
         """Whether the principal loses a right, and whether it gains one that was denied."""
-        patterns, loses, gains = list(self._patterns()), False, False
+        patterns = list(self._patterns())
+        loses = False
+        gains = False
         async for old, new in in_turns(folders):
             if self._is_alike(patterns, old, new):
                 continue
@@ -187,7 +194,8 @@ class _Rights:
 
     def _decide(self, place: _Place, permission: Permission, key: str, *, with_public: bool) -> Decision:
         """Decide like ``decision.decide``. ``with_public`` gives public rights also to users and accounts."""
-        identity, bucket = self._identity, place.bucket
+        identity = self._identity
+        bucket = place.bucket
         access = Access(
             identity=identity, permission=permission, bucket=bucket, exchange=self._x, facts={_PREFIX: key}
         )
@@ -215,7 +223,8 @@ def _is_public(statement: Statement) -> bool:
 
 
 def _effect(statements: Sequence[Statement], access: Access, resource: str) -> Decision:
-    action, effect = access.permission.action.lower(), _ABSTAIN
+    action = access.permission.action.lower()
+    effect = _ABSTAIN
     for statement in statements:
         if not (
             statement.actions.has(action) and statement.resources.has(resource) and statement.names(access)

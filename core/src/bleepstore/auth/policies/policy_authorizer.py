@@ -35,7 +35,8 @@ class PolicyAuthorizer(Authorizer):
         bucket = access.bucket
         if bucket is None or POLICY not in bucket.documents:
             return _ABSTAIN
-        account, action = access.identity.account, access.permission.action
+        account = access.identity.account
+        action = access.permission.action
         if (
             action in POLICY_ACTIONS
             and account is not None
@@ -75,14 +76,16 @@ class PolicyAuthorizer(Authorizer):
 
     async def _policy(self, access: Access, bucket: BucketRecord) -> Policy | None:
         """The compiled policy of the bucket, from a cache."""
-        metadata, dialect = access.exchange.services.metadata, access.exchange.services.dialect
+        metadata = access.exchange.services.metadata
+        dialect = access.exchange.services.dialect
         document = await metadata.bucket_document(bucket.id, POLICY)
         if document is None:
             return None
         # Part of the cache key: the same text, put again, can refer to other users. Its binding has a new
         # name.
         bindings = tuple(name for name in bucket.documents if name.startswith(POLICY_USERS))
-        known, key = self._policies, (bucket.id, document, bindings, dialect)
+        known = self._policies
+        key = (bucket.id, document, bindings, dialect)
         policy = known.get(key)
         if policy is None:
             # Imported here, because it takes 1 MB and most servers have no policy.
@@ -98,7 +101,9 @@ class PolicyAuthorizer(Authorizer):
         """Why the policy cannot allow this: the owner of the bucket blocks it, or does not own the object."""
         if access.permission.action.startswith(OWN_SERVICE):
             return f"a bucket policy can only deny {access.permission.action}"
-        found, upload, account = access.object, access.upload, access.identity.account
+        found = access.object
+        upload = access.upload
+        account = access.identity.account
         services = access.exchange.services
         is_owner = account is not None and account.acts_as(bucket.owner)
         if not is_owner and (await public_access(services, bucket)).restrict_public_buckets and policy.public:

@@ -32,7 +32,8 @@ Subject: TypeAlias = Literal["bucket", "here", "elsewhere"]
 """What a statement is about: the ``bucket`` of its policy, or, in a policy of a user, actions that this
 server has (``here``) or has not (``elsewhere``). No request needs the last, so any condition is accepted for
 them."""
-ANY, ALL = "ForAnyValue:", "ForAllValues:"
+ANY = "ForAnyValue:"
+ALL = "ForAllValues:"
 MISMATCH = "Conditions do not apply to combination of actions and resources in statement"
 _SERVICE_KEY = re.compile(r"(?!aws:|s3:|iam:|sts:)[a-z0-9-]+:[a-z0-9.-]+(:.+)?")
 """A key of another service, such as ``kms:viaservice`` or ``kms:encryptioncontext:aws:s3:arn``."""
@@ -83,7 +84,8 @@ class Condition:
         """Whether the request meets the condition. ``if_unknown``: the result if its value is unknown."""
         if is_unknown(self.key, access):
             return if_unknown
-        value, dialect = value_of(self.key, access), access.exchange.services.dialect
+        value = value_of(self.key, access)
+        dialect = access.exchange.services.dialect
         return self.holds_for(value) if dialect is None else dialect.condition_holds(self, value, access)
 
     def holds_for(self, value: Value) -> bool:

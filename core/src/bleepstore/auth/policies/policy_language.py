@@ -23,7 +23,9 @@ from bleepstore.user_input.strict_json import InvalidJson, read_json
 
 VERSIONS = ("2008-10-17", "2012-10-17")
 EVERYONE = "*"
-_ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
+_ALLOW = Decision.ALLOW
+_DENY = Decision.DENY
+_ABSTAIN = Decision.ABSTAIN
 _STATEMENT = frozenset({"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"})
 MAX_INDEXED_ACTIONS = 32
 """Maximum actions in the index of one policy. A simulation can ask about any number of actions."""
@@ -102,7 +104,8 @@ class Statement:
         if service is not None:
             is_listed = not self.services.isdisjoint(service.names)
             return (is_listed or (EVERYONE in self.principals and not self.allow)) is not self.not_principal
-        account, user = access.identity.account, access.identity.user
+        account = access.identity.account
+        user = access.identity.user
         if self.skips_first_account and (user is not None or (account and account.is_administrator)):
             return False
         if EVERYONE in self.principals:
@@ -137,10 +140,12 @@ class Statement:
             return False
         if access.key_prefix is None:
             # Before the body is read, a condition about it is met for an allow, and not met for a deny.
-            matches, if_unknown = self.resources.has(resource), self.allow
+            matches = self.resources.has(resource)
+            if_unknown = self.allow
         else:
             has = self.resources.has_prefix if self.allow else self.resources.touches_prefix
-            matches, if_unknown = has(resource.removesuffix("*")), not self.allow
+            matches = has(resource.removesuffix("*"))
+            if_unknown = not self.allow
         if not (matches and self.conditions):
             return matches
         return all(condition.holds(access, if_unknown=if_unknown) for condition in self.conditions)
@@ -186,7 +191,8 @@ class Policy:
 
     def _decide_action(self, access: Access, action: str, resource: str, *, may_allow: bool) -> Decision:
         """The first deny that applies decides, otherwise the first allow. It becomes ``access.rule``."""
-        statements, allowing = self._by_action.get(action), None
+        statements = self._by_action.get(action)
+        allowing = None
         if statements is None:
             lower = action.lower()
             statements = [statement for statement in self.statements if statement.actions.has(lower)]
@@ -344,7 +350,8 @@ def read_conditions_of(
         raise malformed(f"Invalid effect: {str(item.get('Effect'))[:128]}")
     if not isinstance(item.get("Sid", ""), str):
         raise malformed("Statement IDs (SID) must be strings")
-    block, allow = item.get("Condition", {}), item["Effect"] == "Allow"
+    block = item.get("Condition", {})
+    allow = item["Effect"] == "Allow"
     try:
         return read_conditions(block, allow=allow, about=about, other_services=other_services)
     except InvalidCondition as error:

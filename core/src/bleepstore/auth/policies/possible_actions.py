@@ -24,7 +24,8 @@ def is_possible(identity: Identity, action: str, resource: str | None, dialect: 
 
 
 def _allows(statements: Sequence[Statement], action: str, resource: str | None) -> bool:
-    of_service, is_allowed = f"arn:aws:{action.partition(':')[0]}:", False
+    of_service = f"arn:aws:{action.partition(':')[0]}:"
+    is_allowed = False
     for statement in statements:
         if not statement.actions.has(action):
             continue

@@ -23,7 +23,8 @@ action applies to both, because older policies name only this one."""
 
 async def required_actions(access: Access, bucket: BucketRecord) -> tuple[list[str], list[str]]:
     """Two lists: actions that must all be allowed, and related actions whose deny also denies the request."""
-    action, x = access.permission.action, access.exchange
+    action = access.permission.action
+    x = access.exchange
     needed: list[str] = [action]
     related: list[str] = []
     if action == "s3:PutObject":

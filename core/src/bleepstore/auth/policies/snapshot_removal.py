@@ -51,7 +51,8 @@ async def decide_removal(
 
 def _allows_without_naming(policy: Policy, access: Access) -> bool:
     """Whether only statements with ``*`` or ``NotAction`` allow the access."""
-    question, actions = replace(access), [access.permission.action]
+    question = replace(access)
+    actions = [access.permission.action]
     naming = Policy(tuple(statement for statement in policy.statements if _names(statement, actions[0])))
     return (
         policy.decide(question, actions) is Decision.ALLOW

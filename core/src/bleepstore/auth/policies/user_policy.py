@@ -43,7 +43,8 @@ _USER_NAME = re.compile(r"\$\{aws:username\}", re.IGNORECASE)
 _ANY_VARIABLE = re.compile(r"\$|\\u0024")
 """A dialect can turn other variables into the name of the user."""
 _compiled = PolicyCache()
-_ALLOW, _DENY = Decision.ALLOW, Decision.DENY
+_ALLOW = Decision.ALLOW
+_DENY = Decision.DENY
 
 
 async def user_decision(access: Access, user: User, resource: str | None = None) -> Decision:
@@ -77,7 +78,9 @@ async def within_limits(access: Access, decision: Decision, resource: str | None
         needed, related, resource = _without_bucket(access, resource)
     else:
         needed, related = await required_actions(access, access.bucket)
-    identity, rule, dialect = access.identity, access.rule, access.exchange.services.dialect
+    identity = access.identity
+    rule = access.rule
+    dialect = access.exchange.services.dialect
     name = identity.access_key if identity.user is None else identity.user.name
     if dialect is not None:
         name = dialect.caller_name(access)
@@ -87,7 +90,8 @@ async def within_limits(access: Access, decision: Decision, resource: str | None
             return limit
         if limit is not _ALLOW and decision is _ALLOW:
             origins = " with ".join(text.origin for text in texts)
-            decision, rule = limit, f"{origins} does not allow {' and '.join(needed)}"
+            decision = limit
+            rule = f"{origins} does not allow {' and '.join(needed)}"
     access.rule = rule
     return decision
 

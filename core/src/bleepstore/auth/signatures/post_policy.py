@@ -91,7 +91,8 @@ def read_policy(encoded: str) -> PostPolicy:
         raise _invalid("Policy missing conditions.")
     if document.keys() - {"expiration", "conditions"}:
         raise _invalid("Unexpected: 'expiration' and 'conditions' are all that a policy has.")
-    read, length = [], None
+    read = []
+    length = None
     for condition in conditions:
         if isinstance(condition, list) and condition and _word(condition[0]) == "content-length-range":
             minimum, maximum = _length(condition)

@@ -41,7 +41,8 @@ def signed_headers(
     date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime() if now is None else time.gmtime(now))
     headers = {**headers, "x-amz-content-sha256": payload, "x-amz-date": date}
     names = sorted(headers)
-    scope, signed = f"{date[:8]}/{region}/{service}/aws4_request", ";".join(names)
+    scope = f"{date[:8]}/{region}/{service}/aws4_request"
+    signed = ";".join(names)
     path, _, query = target.partition("?")
     request = canonical_request(
         method, path, canonical_query(query), canonical_headers(headers, names), signed, payload

@@ -77,7 +77,8 @@ class SignerCache(dict[tuple[str, str], Signer]):
 
 def _own_bytes(signer: Signer) -> int:
     """The estimated memory of a signer, without the values that it shares."""
-    size, user = _SIGNER + 3 * len(signer.region), signer.identity.user
+    size = _SIGNER + 3 * len(signer.region)
+    user = signer.identity.user
     if signer.token:
         size += len(signer.token) + 5 * _TEXT
     if user is None:

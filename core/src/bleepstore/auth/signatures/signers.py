@@ -36,7 +36,8 @@ async def renewed_identity(x: Exchange) -> Identity:
 
     Raises S3Error as :func:`find_signer` does, also if the access key has another secret key or user now.
     """
-    identity, session = x.identity, x.identity.session
+    identity = x.identity
+    session = x.identity.session
     if is_current(identity, x):
         return identity
     access_key, token = (session.access_key, session.token.reveal()) if session else (identity.access_key, "")

@@ -92,7 +92,8 @@ class SignatureV2(TimedAuthenticator):
 
     async def authenticate_form(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
         """Return who signed a form's policy; ``None`` for another scheme. Raises S3Error."""
-        access_key, signature = fields.get("awsaccesskeyid"), fields.get("signature")
+        access_key = fields.get("awsaccesskeyid")
+        signature = fields.get("signature")
         if access_key is None or signature is None or "policy" not in fields:
             return None
         text = fields["policy"].encode().decode("latin-1")

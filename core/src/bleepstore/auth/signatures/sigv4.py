@@ -74,7 +74,8 @@ class SignatureV4(TimedAuthenticator):
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         """Return who signed; ``None`` for an anonymous request. Raises S3Error."""
-        authorization, query = x.headers.get("authorization"), x.query
+        authorization = x.headers.get("authorization")
+        query = x.query
         if "X-Amz-Algorithm" in query or "X-Amz-Signature" in query or "X-Amz-Credential" in query:
             if authorization is not None:
                 raise _two_mechanisms(authorization)
@@ -94,7 +95,8 @@ class SignatureV4(TimedAuthenticator):
             plus_is_space = verify(x, claim)
         except S3Error as error:
             return self._mismatched(x, claim, error)
-        signer, chunks = claim.signer, None
+        signer = claim.signer
+        chunks = None
         if not signer.cached:
             self._signers.add(signer)
         if claim.payload in _SIGNED_STREAMING:
@@ -214,7 +216,8 @@ class SignatureV4(TimedAuthenticator):
         if signer is None:
             access_key, day, region = _read_credential(credential, x.operation.service, fault)
         else:
-            day, region = signer.day, signer.region
+            day = signer.day
+            region = signer.region
         expected = self._region
         if (
             region != expected
@@ -231,7 +234,8 @@ class SignatureV4(TimedAuthenticator):
         if signer is not None:
             return signer
         identity, secret = await find_signer(x, self._accounts, access_key, ALGORITHM, token)
-        names, service = tuple(signed.split(";")), x.operation.service
+        names = tuple(signed.split(";"))
+        service = x.operation.service
         if len(names) - len(set(names)) > MAX_REPEATED_NAMES:
             raise fault("SignedHeaders repeats names of headers.")
         return Signer(

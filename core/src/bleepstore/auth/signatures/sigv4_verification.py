@@ -94,7 +94,9 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
     SDKs send the canonical form, so it usually does, and the canonical form need not be computed. This is
     safe: no part of a request can contain a line break, so two different requests never have the same text.
     """
-    signer, headers, query = claim.signer, x.headers, x.raw_query
+    signer = claim.signer
+    headers = x.headers
+    query = x.raw_query
     if claim.presigned:
         query, _, signature = query.rpartition("&X-Amz-Signature=")
         if signature != claim.signature:

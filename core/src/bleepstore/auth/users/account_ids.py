@@ -106,7 +106,8 @@ def _configured(auth: AuthSettings) -> set[str]:
 async def _owners(metadata: MetadataEngine) -> dict[str, Holdings]:
     """The owners of buckets; empty if the engine cannot list the buckets of all accounts."""
     owners: dict[str, Holdings] = {}
-    after, truncated = "", True
+    after = ""
+    truncated = True
     while truncated:
         try:
             page = await metadata.all_buckets(after=after, limit=PAGE_SIZE)

@@ -33,7 +33,8 @@ def built_in_policy(arn: str) -> BuiltInPolicy | None:
     """The built-in policy with this ARN."""
     if arn not in MANAGED:
         return None
-    name, version = arn.removeprefix(MANAGED_ARN), VERSIONS.get(arn, "v1")
+    name = arn.removeprefix(MANAGED_ARN)
+    version = VERSIONS.get(arn, "v1")
     return BuiltInPolicy(
         name=name,
         id="ANPA" + name.upper().replace("-", "").ljust(16, "X"),

@@ -7,7 +7,8 @@ import re
 from bleepstore.secret import Secret
 
 MAX_ACCESS_KEY_LENGTH = 128
-MIN_SECRET_LENGTH, MAX_SECRET_LENGTH = 8, 256
+MIN_SECRET_LENGTH = 8
+MAX_SECRET_LENGTH = 256
 ACCESS_KEY = re.compile(rf"[!-+\-.0-~]{{1,{MAX_ACCESS_KEY_LENGTH}}}")
 """Visible ASCII without comma and slash, which separate the parts of an Authorization header."""
 

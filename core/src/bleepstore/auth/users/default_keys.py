@@ -122,7 +122,8 @@ class DefaultKeyGuard(Authenticator):
 
         Only browsers send ``Origin``.
         """
-        origin, site = x.headers.get("origin"), x.headers.get("sec-fetch-site")
+        origin = x.headers.get("origin")
+        site = x.headers.get("sec-fetch-site")
         if not origin:
             # Browsers send Origin with every write. If it was removed on the way, Sec-Fetch-Site has the
             # answer.

@@ -221,7 +221,9 @@ async def all_of(
     ``naming``: an id. Documents that do not contain it are skipped without being parsed.
     """
     wanted = naming.encode()
-    prefix, last, truncated = kind.document(""), kind.document(after), True
+    prefix = kind.document("")
+    last = kind.document(after)
+    truncated = True
     while truncated:
         page = await metadata.iam_documents(prefix, after=last)
         truncated = page.truncated

@@ -68,7 +68,8 @@ class KeyFile:
     def path(self) -> Path | None:
         """The default is open until one of the files exists, because an import can create the inner one."""
         if self._defaults and (existing := next(filter(os.path.lexists, self._defaults), None)):
-            self._path, self._defaults = existing, ()
+            self._path = existing
+            self._defaults = ()
         return self._path
 
     def _keys(self) -> dict[str, bytes]:

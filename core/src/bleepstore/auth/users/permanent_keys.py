@@ -31,7 +31,8 @@ async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, s
     pair = accounts.credentials(access_key)
     if pair is not None:
         return PermanentKey(Identity(account=pair[0], access_key=access_key, signature=scheme), pair[1])
-    users, iam_seq = x.services.users, x.services.metadata.iam_seq
+    users = x.services.users
+    iam_seq = x.services.metadata.iam_seq
     key = None if users is None or iam_seq is None else await users.key(access_key)
     if key is None:
         keep_evidence(x, RefusedKey(access_key))

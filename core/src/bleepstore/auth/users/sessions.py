@@ -65,7 +65,8 @@ async def find_session(
 
 def describe_session(parent: Identity, claims: Claims, access_key: str, token: Secret) -> Session:
     assert parent.account is not None
-    id_, arn = caller_id(parent), caller_arn(parent)
+    id_ = caller_id(parent)
+    arn = caller_arn(parent)
     if claims.resource:
         number = parent.account.number
         id_ = f"{number if claims.resource.startswith(FEDERATED) else id_}:{claims.name}"

@@ -146,7 +146,8 @@ class StoredUsers:
                 groups.append(GroupRecord.load(document.body))
         if {group.id for group in groups} == ids:
             return groups
-        groups, documents = [], {}
+        groups = []
+        documents = {}
         async for group in all_of(GroupRecord, self._metadata):
             documents[group.id] = group.document(group.name)
             if group.id in ids:
@@ -196,7 +197,8 @@ class StoredUsers:
 
     async def _without_secret(self) -> _WithoutSecret:
         """Reads all users only if they or the file have changed."""
-        cached, known = self._without_key.entries(self._metadata), self._key_file.names()
+        cached = self._without_key.entries(self._metadata)
+        known = self._key_file.names()
         if (names := cached.get(known)) is None:
             names = cached[known] = await self._read_without_secret(known)
         return names
@@ -246,7 +248,9 @@ class StoredUsers:
     async def _write_use(self, access_key: str, service: str, now: int) -> None:
         from bleepstore.auth.users.iam_records import key_document, use_document
 
-        key, name, day = key_document(access_key), use_document(access_key), iso_time(now)[:10]
+        key = key_document(access_key)
+        name = use_document(access_key)
+        day = iso_time(now)[:10]
         try:
             owner, known = await self._metadata.iam_document(key), await self._metadata.iam_document(name)
             if owner is None or (known is not None and known.body >= day.encode()):

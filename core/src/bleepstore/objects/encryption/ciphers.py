@@ -33,7 +33,8 @@ CIPHER = 1
 KEY_BYTES = 32
 STORED_BLOCK = BLOCK + TAG
 _FIRST = bytes(12)
-_MORE, _LAST = b"\0", b"\1"
+_MORE = b"\0"
+_LAST = b"\1"
 
 
 class Primitives(NamedTuple):

@@ -39,7 +39,8 @@ class EncryptingBlob(StagedBlob):
         return cls(await storage.stage(name, size=size and encrypted_size(size), target=target), cipher)
 
     async def write(self, data: Buffer) -> None:
-        view, missing = memoryview(data), BLOCK - len(self._rest)
+        view = memoryview(data)
+        missing = BLOCK - len(self._rest)
         self._rest += view[:missing]
         if len(view) <= missing:
             return
@@ -72,7 +73,8 @@ class DecryptingReader(BlobReader):
         self._pieces = aiter(reader)
         self._cipher = cipher
         self._blob = blob
-        self._start, self._end = start, end
+        self._start = start
+        self._end = end
         self._next = start // BLOCK
         """Number of the next block."""
         self._rest = b""
@@ -102,7 +104,8 @@ class DecryptingReader(BlobReader):
 
     async def _read(self) -> bytes:
         """The next plain piece, which is not empty. Raises StorageFault."""
-        first, blocks = self._next, list[Buffer]()
+        first = self._next
+        blocks = list[Buffer]()
         async for piece in self._pieces:
             blocks += self._blocks(memoryview(piece))
             # The tags push the end of 1 MiB into another piece. That last block is not sent separately.

@@ -78,7 +78,8 @@ class Keyring:
         self.settings = settings
         self._metadata = metadata
         self._builders = providers
-        self._clock, self._new_id = clock, new_id
+        self._clock = clock
+        self._new_id = new_id
         self._local = LocalProvider(settings)
         self._providers: dict[str, KeyProvider] = {LOCAL: self._local}
         self._secrets = ProviderCache[bytes]()

@@ -53,7 +53,8 @@ class ObjectKeys:
             if not self.keyring.is_lenient():
                 raise
             # The data key of SSE-S3 needs no provider, and the number of series is limited.
-            arn, series = _invented_arn(requested.kms_key or MANAGED_KEY, bucket), ""
+            arn = _invented_arn(requested.kms_key or MANAGED_KEY, bucket)
+            series = ""
         data_key = await self.keyring.current(series)
         return Encryption(
             algorithm, CIPHER, data_key, requested.by_default, arn, requested.context, requested.bucket_key

@@ -33,7 +33,8 @@ MAX_FILE_BYTES = 64 * 1024
 _KEY = re.compile(r"(?:[^:\s]+:)?(?:([0-9a-fA-F]{64})|([A-Za-z0-9+/]{43})=?)", re.ASCII)
 _NAME = re.compile(r"^\s*([^:\s#]+):", re.MULTILINE)
 _HEX = re.compile(r"[0-9a-f]+|[0-9A-F]+")
-_FINGERPRINT, _NONCE = 8, 12
+_FINGERPRINT = 8
+_NONCE = 12
 
 
 def new_key() -> str:
@@ -92,7 +93,8 @@ class LocalProvider(KeyProvider):
 
     def keys(self) -> Sequence[bytes]:
         """All root keys, at least one. Raises KeyUnavailable."""
-        file, text = self._settings.root_key_file, self._settings.root_key
+        file = self._settings.root_key_file
+        text = self._settings.root_key
         if file is None and not text:
             raise KeyUnavailable("the store was encrypted with a root key: set encryption.root_key_file")
         try:
@@ -105,7 +107,8 @@ class LocalProvider(KeyProvider):
             raise KeyUnavailable(f"encryption.root_key: {error}") from None
 
     async def describe(self, key: str) -> str:
-        name, settings = key_name(key), self._settings
+        name = key_name(key)
+        settings = self._settings
         if ANY_KEY not in settings.kms_keys and name not in self._names():
             raise UnknownKey(f"Key {key!r} does not exist: the setting encryption.kms_keys lists the keys.")
         return key_arn(key)
@@ -121,7 +124,8 @@ class LocalProvider(KeyProvider):
             yield from _NAME.findall(key_file_text(settings.root_key_file))
 
     async def wrap(self, arn: str, secret: bytes, context: Mapping[str, str]) -> bytes:
-        root, nonce = self.keys()[0], secrets.token_bytes(_NONCE)
+        root = self.keys()[0]
+        nonce = secrets.token_bytes(_NONCE)
         cipher = primitives().aes_gcm(primitives().derive(root, b"", b"wrap"))
         return _fingerprint(root) + nonce + cipher.encrypt(nonce, secret, _associated(arn, context))
 
@@ -132,7 +136,8 @@ class LocalProvider(KeyProvider):
             source = "encryption.root_key" if file is None else f"encryption.root_key_file: {file}"
             raise KeyUnavailable(f"{source}: is not the root key of this store: restore the right key")
         cipher = primitives().aes_gcm(primitives().derive(root, b"", b"wrap"))
-        nonce, encrypted = wrapped[_FINGERPRINT:][:_NONCE], wrapped[_FINGERPRINT + _NONCE :]
+        nonce = wrapped[_FINGERPRINT:][:_NONCE]
+        encrypted = wrapped[_FINGERPRINT + _NONCE :]
         try:
             return cipher.decrypt(nonce, encrypted, _associated(arn, context))
         except (primitives().invalid_tag, ValueError):

@@ -63,7 +63,8 @@ class Engines:
 async def attempts(seconds: float = RETRY_TIMEOUT) -> AsyncIterator[bool]:
     """Yield for each attempt whether it is the last one. Between attempts it backs off."""
     loop = asyncio.get_running_loop()
-    end, backoff = loop.time() + seconds, Backoff(0.005, 0.25)
+    end = loop.time() + seconds
+    backoff = Backoff(0.005, 0.25)
     while loop.time() < end:
         yield False
         await asyncio.sleep(backoff.next_delay() * random.uniform(0.5, 1.0))  # noqa: S311 - no secret

@@ -50,7 +50,8 @@ class FolderQuota:
     async def _new_folders(self, bucket: BucketRecord, key: str) -> list[tuple[int, int]]:
         """The folders of a key in which there is no row yet."""
         prefixes = [key[: at + 1] for at, letter in enumerate(key) if letter == "/"]
-        low, high = 0, len(prefixes)
+        low = 0
+        high = len(prefixes)
         while low < high:
             middle = (low + high) // 2
             page = await self._metadata.list_objects(
@@ -61,7 +62,8 @@ class FolderQuota:
 
 
 def _check(used: Usage, folders: int) -> None:
-    holder, size = "The bucket" if used.bucket else "The bucket's owner", folders * FOLDER_SIZE
+    holder = "The bucket" if used.bucket else "The bucket's owner"
+    size = folders * FOLDER_SIZE
     if used.max_bytes is not None and used.counted_bytes + size > used.max_bytes:
         text = f"{used.max_bytes} bytes and has {used.counted_bytes}; {folders} folders need {size} more"
         raise Refused(Reason.QUOTA_EXCEEDED, f"{holder} may store {text}.")

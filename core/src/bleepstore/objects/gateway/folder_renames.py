@@ -35,8 +35,11 @@ class Rename:
         self, gateway: Gateway, bucket: BucketRecord, source: ObjectRecord, command: RenameObject
     ) -> None:
         assert isinstance(gateway.storage, WatchedBackend)
-        self._gateway, self._engines, self._storage = gateway, gateway.engines, gateway.storage
-        self._command, self._source = command, blob_of(source)
+        self._gateway = gateway
+        self._engines = gateway.engines
+        self._storage = gateway.storage
+        self._command = command
+        self._source = blob_of(source)
         self._name = self._storage.name_of(bucket.name, command.key)
         self._is_published = False
         """Whether a copy has got the new name."""
@@ -60,7 +63,9 @@ class Rename:
 
     async def _attempt(self, fingerprint: str, copy: NativeStaged | None) -> bool:
         """Returns ``False`` if the file must be copied."""
-        gateway, command, bucket = self._gateway, self._command, self._command.bucket
+        gateway = self._gateway
+        command = self._command
+        bucket = self._command.bucket
         keys = (command.source, command.key)
         first, second = sorted(keys)
         async with gateway.keys.hold((bucket, first)), gateway.keys.hold((bucket, second)):

@@ -112,7 +112,8 @@ async def adopt_file(
             attributes = await _attributes(storage, found, row, content)
         except (BlobMissing, TokenMismatch):
             continue
-        etag, modified = content.etag, min(max(found.modified, 0), LATEST)
+        etag = content.etag
+        modified = min(max(found.modified, 0), LATEST)
         if row is not None and content.is_same and storage.may_be_same(blob_of(row), found):
             modified = row.modified
         break
@@ -142,16 +143,20 @@ async def _attributes(
     storage: WatchedBackend, found: UpstreamObject, row: ObjectRecord | None, content: _Content
 ) -> Attributes:
     """Headers and metadata belong to bytes, so those of the row never pass to other bytes."""
-    headers, metadata = found.headers, found.metadata
+    headers = found.headers
+    metadata = found.metadata
     if row is not None:
-        blob, known = blob_of(row), row.properties.attributes
+        blob = blob_of(row)
+        known = row.properties.attributes
         is_kept = storage.may_be_same(blob, found) if content.is_same is None else content.is_same
         is_repeated = (headers, metadata) == (known.headers, known.metadata)
         is_suspect = headers and not (is_kept and is_repeated)
         if is_suspect and await storage.reject_headers(blob, found, are_of_blob=is_repeated):
-            headers, metadata = {}, {}
+            headers = {}
+            metadata = {}
         if not headers and is_kept:
-            headers, metadata = known.headers, known.metadata
+            headers = known.headers
+            metadata = known.metadata
     headers = headers or {"content-type": guess_content_type(found.key) or DEFAULT_TYPE}
     return Attributes(headers=dict(headers), metadata=dict(metadata), checksum=content.checksum)
 

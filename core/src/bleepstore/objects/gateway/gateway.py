@@ -350,7 +350,8 @@ class GatewayObjects(ObjectStore):
 
     async def recover(self) -> int:
         """Resolve the intents of interrupted writes by the state of the cloud."""
-        ended, after = 0, (0, "")
+        ended = 0
+        after = (0, "")
         while True:
             page = await self.metadata.intents(BATCH, after=after)
             for intent in page:

@@ -36,7 +36,8 @@ FILTERED = (
 BY_LISTING = ("list_versions", "search", "search_words")
 """The contract has an implementation of these reads that uses ``list_objects``."""
 LAST = "\U0010ffff"
-MIN_PAGE, BUCKETS = 16, 1000
+MIN_PAGE = 16
+BUCKETS = 1000
 
 
 def excluded_part(backend: WatchedBackend, bucket: str, key: str) -> str:
@@ -49,11 +50,15 @@ class HiddenRows:
     def __init__(self, metadata: MetadataEngine, backend: WatchedBackend) -> None:
         self.buckets: Collection[int] | None = None
         """The ids of the buckets that may have such rows. ``None``: no scan of this run has told yet."""
-        self._metadata, self._backend = metadata, backend
+        self._metadata = metadata
+        self._backend = backend
         self._names: dict[int, str] = {}
-        self._object, self._list_objects = metadata.object, metadata.list_objects
-        self._list_buckets, self._aged_versions = metadata.list_buckets, metadata.aged_versions
-        self._all_buckets, self._copy_versions = metadata.all_buckets, metadata.copy_versions
+        self._object = metadata.object
+        self._list_objects = metadata.list_objects
+        self._list_buckets = metadata.list_buckets
+        self._aged_versions = metadata.aged_versions
+        self._all_buckets = metadata.all_buckets
+        self._copy_versions = metadata.copy_versions
         self._list_uploads = metadata.list_uploads
 
     def install(self) -> None:
@@ -94,7 +99,8 @@ class HiddenRows:
                 return buckets
 
     def _by_listing(self, name: str) -> Callable[..., Awaitable[Any]]:
-        own, default = getattr(self._metadata, name), getattr(MetadataEngine, name).__get__(self._metadata)
+        own = getattr(self._metadata, name)
+        default = getattr(MetadataEngine, name).__get__(self._metadata)
 
         async def read(bucket: int, *arguments: Any, **options: Any) -> Any:
             return await (default if self._may_have(bucket) else own)(bucket, *arguments, **options)
@@ -117,7 +123,8 @@ class HiddenRows:
             return await self._list_objects(
                 bucket, prefix=prefix, delimiter=delimiter, after=after, limit=limit
             )
-        entries, position = list[ObjectEntry | str](), after
+        entries = list[ObjectEntry | str]()
+        position = after
         while True:
             size = max(limit + 1 - len(entries), MIN_PAGE)
             page = await self._list_objects(

@@ -95,7 +95,8 @@ async def _record_if_published(
     engines: Engines, intent: Intent, found: UpstreamObject | None
 ) -> Committed | Deleted | None:
     """Apply the command of an intent if ``found`` is the result of its write."""
-    command, reservation = intent.command, intent.reservation
+    command = intent.command
+    reservation = intent.reservation
     if isinstance(command, DeleteObject):
         if found is not None:
             return None
@@ -130,7 +131,8 @@ async def _succeeded(
     announced = await _intended_attributes(engines, intent, command)
     if announced is None:
         return False
-    requested, reported = announced.encryption, found.encryption
+    requested = announced.encryption
+    reported = found.encryption
     if requested is not None and (reported is None or reported.algorithm != requested.algorithm):
         return False
     if is_sse_c(requested):

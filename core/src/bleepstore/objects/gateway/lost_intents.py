@@ -72,5 +72,6 @@ async def current_row(engines: Engines, bucket: BucketRecord, key: str) -> Objec
 
 
 def _has_access_of(row: ObjectRecord, command: CommitObject) -> bool:
-    stored, written = row.properties, command.properties
+    stored = row.properties
+    written = command.properties
     return (stored.owner, stored.acl, stored.tags) == (written.owner, written.acl, written.tags)

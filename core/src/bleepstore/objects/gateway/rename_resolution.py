@@ -14,7 +14,8 @@ from bleepstore.storage.watched import WatchedBackend
 
 async def resolve_rename(engines: Engines, intent: Intent, command: RenameObject) -> None:
     """End the intents of an interrupted rename by the state of both names. It deletes no object."""
-    storage, reservation = engines.storage, intent.reservation
+    storage = engines.storage
+    reservation = intent.reservation
     assert isinstance(storage, WatchedBackend)
     intents = await rename_intents(engines, command, reservation)
     _, row = await engines.metadata.object(intent.bucket_name, command.source)
@@ -22,7 +23,8 @@ async def resolve_rename(engines: Engines, intent: Intent, command: RenameObject
         await give_up(engines, command, reservation)
         return
     _, old = await engines.metadata.object(intent.bucket_name, command.key)
-    source, name = blob_of(row), storage.name_of(intent.bucket_name, command.key)
+    source = blob_of(row)
+    name = storage.name_of(intent.bucket_name, command.key)
     await storage.recover_rename(source.name, name)
     remaining, found = await storage.stat(source.name), await storage.stat(name)
     if found is None or not _has_arrived(storage, intent, source, remaining, old, found):

@@ -31,7 +31,9 @@ class FileBody:
     """A :class:`~bleepstore.objects.body.BodyStream` that treats damage with :func:`as_change`."""
 
     def __init__(self, engines: Engines, row: ObjectRecord, body: BodyStream) -> None:
-        self._engines, self._row, self._body = engines, row, body
+        self._engines = engines
+        self._row = row
+        self._body = body
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         try:

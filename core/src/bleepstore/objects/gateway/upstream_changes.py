@@ -65,7 +65,8 @@ async def adopt(
         except Unsupported:
             if found is None or not (is_sse_c(found.encryption) and engines.metadata.encrypts):
                 raise
-            etag, encryption = found.token, for_row(found.encryption)
+            etag = found.token
+            encryption = for_row(found.encryption)
         if found is not None and same is not None and is_sse_c(found.encryption):
             known = same.properties.attributes  # the cloud shows them only to a caller with the key
             found = replace(found, headers=known.headers, metadata=known.metadata)

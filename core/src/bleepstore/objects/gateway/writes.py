@@ -201,7 +201,8 @@ class Gateway:
 
     async def _publish(self, write: _Write) -> Committed | None:
         """Attempt a write once. ``None``: another program changed the object, and its row is now updated."""
-        command, staged = write.command, write.staged
+        command = write.command
+        staged = write.staged
         with self.acting() as reservation:
             expected = await self._reserve(reservation, write.fingerprint, command)
             try:
@@ -487,7 +488,8 @@ class Gateway:
 
         ``None``: the object was deleted. Raises StorageFault and the errors of the metadata engine.
         """
-        metadata, key = self.engines.metadata, found.key
+        metadata = self.engines.metadata
+        key = found.key
         async with self.keys.hold(("renew", bucket.id, key)):
             async for last in attempts():
                 # Read the intent before the row: a write that ends in between has changed the row.

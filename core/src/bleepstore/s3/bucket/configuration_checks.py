@@ -19,9 +19,11 @@ def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFil
     if sum(condition is not None for condition in conditions) != 1:
         raise S3Error("MalformedXML")
     tags: tuple[Tag, ...] = () if filter.tag is None else (filter.tag,)
-    prefix, several = filter.prefix, filter.and_
+    prefix = filter.prefix
+    several = filter.and_
     if several is not None:
-        prefix, tags = several.prefix, several.tags
+        prefix = several.prefix
+        tags = several.tags
         access_point = getattr(several, "access_point_arn", None) is not None
         if len(tags) + (prefix is not None) + access_point < 2:
             raise S3Error("MalformedXML")

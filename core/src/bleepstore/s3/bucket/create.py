@@ -57,7 +57,8 @@ _SIGNED_REGION = re.compile(r"/[0-9]{8}/([a-z-]{1,32}-[0-9]{1,2})/s3/aws4_reques
 
 async def create_bucket(x: Exchange) -> Reply:
     """A request can contain a location constraint, tags, an ACL, ownership and object lock."""
-    account, name = x.identity.account, x.bucket_name
+    account = x.identity.account
+    name = x.bucket_name
     if account is None or name is None:
         raise S3Error("AccessDenied")
     check_bucket_name(name)

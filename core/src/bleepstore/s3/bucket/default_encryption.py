@@ -25,7 +25,8 @@ async def _check(x: Exchange, configuration: ServerSideEncryptionConfiguration) 
     if len(configuration.rules) != 1:
         raise S3Error("MalformedXML")
     (rule,) = configuration.rules
-    default, types = rule.apply_server_side_encryption_by_default, rule.blocked_encryption_types
+    default = rule.apply_server_side_encryption_by_default
+    types = rule.blocked_encryption_types
     blocked = set(() if types is None else types.encryption_type)
     if len(blocked) > 1 or not blocked <= {SSE_C, "NONE"}:
         raise S3Error("MalformedXML")
@@ -39,7 +40,8 @@ async def _check(x: Exchange, configuration: ServerSideEncryptionConfiguration) 
 
 
 def _default(x: Exchange, default: ServerSideEncryptionByDefault) -> tuple[str, str | None]:
-    algorithm, kms_key = default.sse_algorithm, default.kms_master_key_id or None
+    algorithm = default.sse_algorithm
+    kms_key = default.kms_master_key_id or None
     if algorithm is None or algorithm not in (SSE_S3, SSE_KMS, DSSE_KMS):
         raise S3Error("MalformedXML")
     if kms_key is not None and algorithm == SSE_S3:

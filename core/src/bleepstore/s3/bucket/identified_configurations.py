@@ -108,7 +108,8 @@ class IdentifiedConfigurations(HashableValue):
 
     async def _change(self, x: Exchange, id: str, text: str | None) -> None:
         """Set or with ``None`` remove one configuration, and keep all changes of simultaneous requests."""
-        bucket, metadata = x.loaded_bucket.id, x.services.metadata
+        bucket = x.loaded_bucket.id
+        metadata = x.services.metadata
         for _ in range(MAX_ATTEMPTS):
             await next_turn()
             stored = await metadata.bucket_document(bucket, self.name)

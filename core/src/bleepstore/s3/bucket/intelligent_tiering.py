@@ -32,7 +32,8 @@ async def _check(x: Exchange, requested: IntelligentTieringConfiguration) -> Non
     ):
         raise S3Error("MalformedXML")
     for tiering in requested.tierings:
-        minimum, days = MINIMUM_DAYS[tiering.access_tier or ""], tiering.days or 0
+        minimum = MINIMUM_DAYS[tiering.access_tier or ""]
+        days = tiering.days or 0
         if not minimum <= days <= MAXIMUM_DAYS:
             message = f"Days for {tiering.access_tier} must be between {minimum} and {MAXIMUM_DAYS}."
             raise invalid_argument(message, "Days", str(days))

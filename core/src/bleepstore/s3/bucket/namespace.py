@@ -21,7 +21,8 @@ def check_namespace(x: Exchange, account: Account, region: str) -> None:
 
     Raises S3Error InvalidArgument, InvalidBucketName, MissingNamespaceHeader.
     """
-    namespace, name = x.headers.get(HEADER, "global"), x.bucket_name or ""
+    namespace = x.headers.get(HEADER, "global")
+    name = x.bucket_name or ""
     if namespace == "account-regional":
         ending = f"-{account.number}-{region}-an"
         if not name.removesuffix(ending) or not name.endswith(ending):

@@ -53,7 +53,8 @@ async def _check(x: Exchange, requested: shapes.ObjectLockConfiguration) -> byte
 def _show(x: Exchange, stored: bytes | None) -> shapes.ObjectLockConfiguration | None:
     if stored is None:
         return None
-    default, rule = load_default(stored), None
+    default = load_default(stored)
+    rule = None
     if default is not None:
         days, years = (default.amount, None) if default.unit == DAYS else (None, default.amount)
         rule = shapes.ObjectLockRule(

@@ -61,7 +61,8 @@ async def _check(x: Exchange, body: bytes) -> bytes:
     from bleepstore.auth.policies.repeated_sids import with_unique_sids
     from bleepstore.s3.bucket.policy_level import level_document
 
-    bucket, any_name = x.loaded_bucket, is_lenient(x.services)
+    bucket = x.loaded_bucket
+    any_name = is_lenient(x.services)
     policy = check(body, bucket.name, x.services.accounts, x.services.dialect, any_name=any_name)
     users = await find_users(x.services, policy.user_arns)
     if not any_name and (missing := policy.user_arns - users.keys()):

@@ -28,7 +28,8 @@ def level_document(policy: Policy, bucket: str) -> str | None:
 
 def _is_new(statement: Statement, bucket: str) -> bool:
     """Whether one of its patterns matches only new actions, or only those apply to its resources."""
-    actions, resources = statement.actions, statement.resources
+    actions = statement.actions
+    resources = statement.resources
     if not all(map(_OLD.has_match, actions.patterns)):
         return True
     if actions.negated or resources.negated:

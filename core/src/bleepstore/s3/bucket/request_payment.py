@@ -13,7 +13,8 @@ from bleepstore.s3.authorization import REQUESTER_PAYS
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml.shapes import RequestPaymentConfiguration
 
-OWNER, REQUESTER = "BucketOwner", "Requester"
+OWNER = "BucketOwner"
+REQUESTER = "Requester"
 
 
 async def _check(x: Exchange, requested: RequestPaymentConfiguration) -> RequestPaymentConfiguration | None:

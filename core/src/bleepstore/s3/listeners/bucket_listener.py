@@ -106,7 +106,9 @@ class BucketListener:
             raise
 
     async def _join(self, reads: WatchReads) -> None:
-        services, feeds, bucket = self._x.services, self._listeners.feeds, self._bucket_id
+        services = self._x.services
+        feeds = self._listeners.feeds
+        bucket = self._bucket_id
         timer = self._listeners.timer = self._listeners.timer or FeedTimer(services, reads)
         for ended in [key for key, feed in feeds.items() if feed.has_ended]:
             del feeds[ended]
@@ -144,7 +146,8 @@ class BucketListener:
         return events
 
     async def _next_batch(self, seconds: float) -> Sequence[WatchedEvent]:
-        feed, x = self._feed, self._x
+        feed = self._feed
+        x = self._x
         assert feed is not None, "call start first"
         if self.cursor >= feed.last:
             self._changed.clear()
@@ -166,7 +169,8 @@ class BucketListener:
 
     def _select(self, events: Sequence[Event], room: int) -> tuple[dict[int, Event], int]:
         """The wanted events by number, until they exceed ``room`` bytes, and the last number examined."""
-        wanted, number = {}, self.cursor
+        wanted = {}
+        number = self.cursor
         for event in events:
             number += 1
             if event.key.startswith(self._prefix) and (self._wants is None or self._wants(event)):
@@ -188,7 +192,8 @@ class BucketListener:
 
     async def _check_scope(self) -> None:
         """Raises S3Error."""
-        x, account = self._x, self._x.identity.account
+        x = self._x
+        account = self._x.identity.account
         if x.bucket is None:
             if account is None or not account.is_administrator:  # the writes of all accounts pay for it
                 raise access_denied("only the first account and its users can listen to all buckets")
@@ -216,7 +221,8 @@ class BucketListener:
 
     async def _wait_for_tls_client(self) -> None:
         """The buffer below TLS cannot be limited, so nothing is written while the socket is full."""
-        sender, backoff = self._x.sender, Backoff(*FULL_SOCKET_DELAYS)
+        sender = self._x.sender
+        backoff = Backoff(*FULL_SOCKET_DELAYS)
         if isinstance(sender, RequestCycle) and sender.tls is not None:
             while not self._has_ended and sender.flow.is_socket_full:  # noqa: ASYNC110 - no callback
                 await asyncio.sleep(backoff.next_delay())

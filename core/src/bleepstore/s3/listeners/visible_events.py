@@ -67,7 +67,8 @@ async def _is_denied(access: Access) -> bool:
 
 def event_size(event: Event) -> int:
     """The estimated bytes of the message about an event."""
-    headers, origin = event.headers or (), event.origin
+    headers = event.headers or ()
+    origin = event.origin
     texts = [event.key, origin.user_agent if origin else "", *chain.from_iterable(headers)]
     texts += [value for name, value in headers if name == "content-type"]  # messages have it twice
     return _MESSAGE_BYTES + _HEADER_BYTES * len(headers) + len(json.dumps("".join(texts)))
@@ -78,7 +79,9 @@ async def visible_events(x: Exchange, events: Sequence[Event], room: int) -> Bat
 
     The batch ends with the event that exceeds ``room`` bytes.
     """
-    batch, of_bucket, with_writer = Batch(), copy(x), False
+    batch = Batch()
+    of_bucket = copy(x)
+    with_writer = False
     is_allowed: bool | None = None
     async for event in in_turns(events):
         if batch.size > room:
@@ -88,7 +91,8 @@ async def visible_events(x: Exchange, events: Sequence[Event], room: int) -> Bat
         if bucket is None:
             continue
         if is_allowed is None or bucket is not of_bucket.bucket:
-            of_bucket.bucket, of_bucket.bucket_name = bucket, bucket.name
+            of_bucket.bucket = bucket
+            of_bucket.bucket_name = bucket.name
             is_allowed = x.bucket is not None or await _applies_to_bucket(of_bucket)
             with_writer = await _decide(of_bucket, _NOTIFY) is Decision.ALLOW
         if is_allowed and not (event.key and await is_hidden(of_bucket, event.key)):
@@ -127,7 +131,8 @@ async def _decide(x: Exchange, permission: Permission) -> Decision:
 async def _reduced(x: Exchange, event: Event, *, with_writer: bool) -> Event:
     origin = event.origin
     if origin is not None and not with_writer:
-        request_id, agent = origin.request_id, origin.user_agent
+        request_id = origin.request_id
+        agent = origin.user_agent
         origin = Origin(requester="", address="", request_id=request_id, access_key="", user_agent=agent)
     headers = None if event.name.startswith(_WITHOUT_OBJECT) else await _readable_headers(x, event)
     return replace(event, origin=origin, headers=headers)
@@ -135,7 +140,8 @@ async def _reduced(x: Exchange, event: Event, *, with_writer: bool) -> Event:
 
 async def _readable_headers(x: Exchange, event: Event) -> tuple[tuple[str, str], ...] | None:
     """``None`` also if the version is gone: the right to read may depend on its ACL and tags."""
-    metadata, version = x.services.metadata, None
+    metadata = x.services.metadata
+    version = None
     bucket, record = await metadata.object(event.bucket, event.key, None)
     if (record is None or record.seq > event.seq) and VERSIONING in x.loaded_bucket.documents:
         version = event.version or NULL_VERSION

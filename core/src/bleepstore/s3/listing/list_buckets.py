@@ -33,7 +33,8 @@ async def list_buckets(x: Exchange) -> Reply:
     account = x.identity.account
     if account is None:
         raise S3Error("AccessDenied")
-    query, settings = x.query, x.services.settings
+    query = x.query
+    settings = x.services.settings
     prefix = query.get("prefix", "")
     after = read_token(query) or ""
     limit = integer(query.get("max-buckets") or str(MAX_BUCKETS), "max-buckets", 1, MAX_BUCKETS)
@@ -72,7 +73,9 @@ async def _usable_page(
     x: Exchange, account: Account, prefix: str, after: str, limit: int
 ) -> tuple[list[BucketRecord], bool]:
     """A page of the buckets that the caller may use. Raises S3Error AccessDenied if there are none."""
-    refusal, is_first, truncated = denied(x), not (prefix or after), True
+    refusal = denied(x)
+    is_first = not (prefix or after)
+    truncated = True
     usable: list[BucketRecord] = []
     while truncated and len(usable) <= limit:
         buckets, truncated = await _page(

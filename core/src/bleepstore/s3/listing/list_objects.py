@@ -44,7 +44,8 @@ async def list_objects(x: Exchange) -> Reply:
     """The first version. Pages are continued with ``marker``. ``NextMarker`` requires a delimiter."""
     _refuse_parameter(x, "start-after", f"startAfter {_ONLY_IN_V2}")
     _refuse_parameter(x, "continuation-token", f"continuation-token {_ONLY_IN_V2}")
-    marker, write = x.query.get("marker", ""), name_writer(x.query)
+    marker = x.query.get("marker", "")
+    write = name_writer(x.query)
     page = await requested_page(x, x.services.metadata.list_objects, marker)
     has_next_marker = page.truncated and x.query.get("delimiter")
     return document(
@@ -60,8 +61,10 @@ async def list_objects(x: Exchange) -> Reply:
 async def list_objects_v2(x: Exchange) -> Reply:
     """Pages are continued with ``continuation-token``. The first page can begin at ``start-after``."""
     _refuse_parameter(x, "marker", "Marker unsupported with REST.GET.BUCKET in list-type=2")
-    query, write = x.query, name_writer(x.query)
-    start_after, token = query.get("start-after"), read_token(query)
+    query = x.query
+    write = name_writer(x.query)
+    start_after = query.get("start-after")
+    token = read_token(query)
     page = await requested_page(
         x, x.services.metadata.list_objects, token if token is not None else start_after or ""
     )
@@ -109,7 +112,8 @@ async def requested_page(
     limit = page_size(x.query)
     if limit == 0:  # as on AWS, the page is empty and marked as the last
         return Listing(entries=(), truncated=False)
-    prefix, delimiter = x.query.get("prefix", ""), x.query.get("delimiter", "")
+    prefix = x.query.get("prefix", "")
+    delimiter = x.query.get("delimiter", "")
     page = await read(x.loaded_bucket.id, prefix=prefix, delimiter=delimiter, after=after, limit=limit)
     if x.services.objects.is_watched:
         _note_page(x, page, after if isinstance(after, str) else after[0])
@@ -189,13 +193,16 @@ def contents(
     keys: Iterable[str]
     rows: Iterable[tuple[Any, ...]]
     if isinstance(page.entries, ObjectColumns):
-        keys, rows = page.entries.columns[0], zip(*page.entries.columns, strict=True)
+        keys = page.entries.columns[0]
+        rows = zip(*page.entries.columns, strict=True)
     else:
         rows = [entry for entry in page.entries if not isinstance(entry, str)]
         keys = [row[0] for row in rows]
     needed = page_writer(keys, write)
     # Many objects on a page have the same values. Each value is formatted once.
-    time, checksum, owner = cache(_time), cache(checksum_elements), cache(owner_writer(x, owners=owners))
+    time = cache(_time)
+    checksum = cache(checksum_elements)
+    owner = cache(owner_writer(x, owners=owners))
     written = [
         f"<Contents><Key>{escape(needed(key)) if needed else key}</Key>"
         f"<LastModified>{time(modified // 1000)}</LastModified><ETag>&quot;{etag}&quot;</ETag>"

@@ -18,7 +18,8 @@ async def list_multipart_uploads(x: Exchange) -> Reply:
     query = x.query
     write = name_writer(query, str)  # the document stays well-formed
     limit = page_size(query, "max-uploads")
-    prefix, delimiter = query.get("prefix", ""), query.get("delimiter", "")
+    prefix = query.get("prefix", "")
+    delimiter = query.get("delimiter", "")
     key_marker = query.get("key-marker", "")
     # Without a key marker the upload marker is ignored, as on AWS.
     upload_marker = query.get("upload-id-marker", "") if key_marker else ""

@@ -41,7 +41,8 @@ EXACT_TIMES = "x-bleepstore-exact-times"
 async def list_object_versions(x: Exchange) -> Reply:
     """Pages are continued with ``key-marker`` and ``version-id-marker``."""
     write = name_writer(x.query)
-    key_marker, version_marker = x.query.get("key-marker", ""), x.query.get("version-id-marker", "")
+    key_marker = x.query.get("key-marker", "")
+    version_marker = x.query.get("version-id-marker", "")
     if version_marker and not key_marker:
         message = "A version-id marker cannot be specified without a key marker."
         raise invalid_argument(message, "version-id-marker", version_marker)
@@ -80,7 +81,8 @@ def _versions(
 
     The shape has a list for each, so the document would contain all versions before all delete markers.
     """
-    checksum, owner = cache(checksum_elements), cache(owner_writer(x, owners=True))
+    checksum = cache(checksum_elements)
+    owner = cache(owner_writer(x, owners=True))
     date = _exact_time if x.headers.get(EXACT_TIMES) == "true" else iso_time
     entries = [entry for entry in page.entries if not isinstance(entry, str)]
     needed = page_writer([entry.key for entry in entries], write)

@@ -43,7 +43,8 @@ async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDeta
         return None
     if (record.version, record.etag, record.modified) != (entry.version, entry.etag, entry.modified):
         return None
-    attributes, tags = record.properties.attributes, record.properties.tags
+    attributes = record.properties.attributes
+    tags = record.properties.tags
     if tags is not None and not await may_read_tags(x, record, listed_bucket, version):
         tags = None
     is_readable = await may_read_headers(x, record, version)

@@ -39,11 +39,13 @@ IF_MATCH = "x-amz-object-if-match"
 async def put_object_annotation(x: Exchange) -> Reply:
     _reads(x)
     name, text = requested_name(x), await _read_text(x)
-    objects, attempts = x.services.objects, []
+    objects = x.services.objects
+    attempts = []
 
     async def command(record: ObjectRecord) -> PutAnnotation:
         _check_etag(x, record)
-        encryption, now = record.properties.attributes.encryption, x.services.clock()
+        encryption = record.properties.attributes.encryption
+        now = x.services.clock()
         check_encryption(x, encryption)
         key = await objects.annotation_key(encryption)
         plain = Annotation(
@@ -88,7 +90,8 @@ async def get_object_annotation(x: Exchange) -> Reply:
 
 
 async def list_object_annotations(x: Exchange) -> Reply:
-    prefix, limit = requested_prefix(x), page_size(x.query, "max-annotation-results")
+    prefix = requested_prefix(x)
+    limit = page_size(x.query, "max-annotation-results")
     after = read_token(x.query) or ""
     listed = await _reads(x).page(x.loaded_object, prefix=prefix, after=after, limit=limit + 1)
     entries = tuple(

@@ -42,7 +42,8 @@ async def get_object_attributes(x: Exchange) -> Reply:
 
 
 async def _attributes(x: Exchange) -> Reply:
-    record, requested = x.loaded_object, _requested(x)
+    record = x.loaded_object
+    requested = _requested(x)
     key_of_read(x, record)
     attributes = record.properties.attributes
     checksum = attributes.checksum

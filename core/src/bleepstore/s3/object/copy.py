@@ -62,7 +62,8 @@ async def _copy(
     x: Exchange, source: CopySource, *, encryption: Encryption | None, customer_key: CustomerKey | None
 ) -> Reply:
     assert x.key is not None
-    bucket, record = x.loaded_bucket, source.object
+    bucket = x.loaded_bucket
+    record = source.object
     check_size(record.size)
     replaced = _replaces(x, "x-amz-metadata-directive")
     if replaced:

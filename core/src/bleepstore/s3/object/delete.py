@@ -155,7 +155,8 @@ async def _attempt(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> 
 
 async def _authorize(x: Exchange, entry: ObjectIdentifier) -> None:
     """Raises S3Error for an invalid key, and for a key that the client may not delete."""
-    key, version = entry.key or "", entry.version_id
+    key = entry.key or ""
+    version = entry.version_id
     if not key:
         raise S3Error("InvalidArgument", "A key must be specified.")
     check_key(key)

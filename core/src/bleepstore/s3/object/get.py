@@ -87,7 +87,8 @@ async def get_loaded(x: Exchange) -> Reply:
 
     Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest.
     """
-    record, sent = x.loaded_object, x.headers
+    record = x.loaded_object
+    sent = x.headers
     customer_key = key_of_read(x, record)
     headers = _stored_headers(x, record)
     if x.loaded_bucket.documents or record.properties.tags is not None or "versionId" in x.query:
@@ -100,12 +101,17 @@ async def get_loaded(x: Exchange) -> Reply:
             raise S3Error("PreconditionFailed", Condition=verdict.value)
         without_content = {name: value for name, value in headers.items() if not name.startswith("content-")}
         return Reply(status=304, headers=without_content)
-    status, start, length, checksum = 200, 0, record.size, record.properties.attributes.checksum
+    status = 200
+    start = 0
+    length = record.size
+    checksum = record.properties.attributes.checksum
     if "range" in sent or "partNumber" in x.query:
         span, partial, checksum, parts = await _select(x, record)
-        start, length = span.start, span.length
+        start = span.start
+        length = span.length
         if partial:
-            status, headers["content-range"] = 206, span.content_range(record.size)
+            status = 206
+            headers["content-range"] = span.content_range(record.size)
         if parts:
             headers["x-amz-mp-parts-count"] = str(parts)
     if "x-amz-checksum-mode" in sent and sent["x-amz-checksum-mode"].upper() == "ENABLED":
@@ -116,7 +122,8 @@ async def get_loaded(x: Exchange) -> Reply:
 
 async def _get_again(x: Exchange) -> Reply:
     """Read the object that replaced the first one, if the client may read that too. Raises S3Error."""
-    objects, key = x.services.objects, x.loaded_object.key
+    objects = x.services.objects
+    key = x.loaded_object.key
     for attempt in range(1, MAX_ATTEMPTS + 1):
         # Many writers of one key can always be faster than a read. During the last attempt they must wait.
         turn = objects.turn(x.loaded_bucket, key) if attempt == MAX_ATTEMPTS else nullcontext()
@@ -156,7 +163,8 @@ def _stored_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
 
 async def _feature_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
     """The headers about tags, versions and the configurations of the bucket."""
-    headers, tags = read_version(x, record), record.properties.tags
+    headers = read_version(x, record)
+    tags = record.properties.tags
     if tags is not None and await may_read_tags(x, record, x.bucket, x.query.get("versionId")):
         headers["x-amz-tagging-count"] = str(tag_count(tags))
     if is_locked(x):

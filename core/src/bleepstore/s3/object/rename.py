@@ -48,7 +48,8 @@ async def rename_object(x: Exchange) -> Reply:
                 return reply
             raise
         command.annotations = is_annotated
-        acl, tags = source.properties.acl, source.properties.tags
+        acl = source.properties.acl
+        tags = source.properties.tags
         command = replace(command, source=source.key, seq=source.seq, acl=acl, tags=tags)
         await refresh_destination(x)
         if (reply := await _apply(x, command, source)) is not None:
@@ -76,7 +77,8 @@ async def _apply(x: Exchange, command: RenameObject, source: ObjectRecord | None
 def _command(x: Exchange) -> RenameObject:
     """The command without its source. Raises S3Error InvalidArgument."""
     assert x.key is not None
-    header, token = x.headers.get(SOURCE_HEADER), x.headers.get(TOKEN)
+    header = x.headers.get(SOURCE_HEADER)
+    token = x.headers.get(TOKEN)
     if not header:
         raise invalid_argument(
             f"RenameObject needs the key of the source in {SOURCE_HEADER}.", SOURCE_HEADER, ""
@@ -87,7 +89,8 @@ def _command(x: Exchange) -> RenameObject:
         )
     if token is not None and not 1 <= len(token) <= MAX_TOKEN:
         raise invalid_argument(f"The client token must have 1 to {MAX_TOKEN} characters.", TOKEN, token)
-    condition, source_condition = _condition(x, ""), _condition(x, f"{SOURCE_HEADER}-")
+    condition = _condition(x, "")
+    source_condition = _condition(x, f"{SOURCE_HEADER}-")
     caller = x.identity.user or x.identity.account
     dates_and_etags = [
         (one.if_match, one.if_none_match, one.if_modified_since, one.if_unmodified_since)

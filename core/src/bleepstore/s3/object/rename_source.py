@@ -27,7 +27,8 @@ EXACT = "x-amz-bleepstore-exact-source"
 
 async def find_source(x: Exchange) -> ObjectRecord:
     """Raises S3Error NoSuchKey, AccessDenied, InvalidArgument, InvalidRequest, KeyTooLongError."""
-    header, bucket = x.headers[SOURCE_HEADER], x.loaded_bucket.name
+    header = x.headers[SOURCE_HEADER]
+    bucket = x.loaded_bucket.name
     is_exact = x.headers.get(EXACT) == "true"
     texts = []
     for text in (header,) if is_exact else (header.replace("%", "%25"), header):

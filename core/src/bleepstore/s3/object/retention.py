@@ -36,7 +36,8 @@ async def put_object_retention(x: Exchange) -> Reply:
     requested = await read_document(x, Retention, digest=True, skipped=())
     if requested.event_hold is not None or requested.event_hold_duration is not None:
         raise S3Error("NotImplemented", "Event holds are not implemented.")
-    mode, text = requested.mode, requested.retain_until_date
+    mode = requested.mode
+    text = requested.retain_until_date
     if (mode is None) != (text is None) or (mode is not None and mode not in MODES):
         raise S3Error("MalformedXML")
     until = None if text is None else retention_end(x, text, "RetainUntilDate")

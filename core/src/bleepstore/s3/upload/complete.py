@@ -152,7 +152,8 @@ def _match(upload: UploadRecord, requested: CompletedPart, part: PartRecord | No
 
 
 def _invalid_part(upload: UploadRecord, requested: CompletedPart) -> S3Error:
-    number, etag = str(requested.part_number), requested.e_tag or ""
+    number = str(requested.part_number)
+    etag = requested.e_tag or ""
     return S3Error("InvalidPart", UploadId=upload.id, PartNumber=number, ETag=etag)
 
 

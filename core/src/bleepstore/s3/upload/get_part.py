@@ -42,7 +42,8 @@ async def get_part(x: Exchange) -> Reply:
     number = part_number(x)
     _check_request(x)
     for _ in range(MAX_ATTEMPTS):
-        upload, record = x.upload, x.object
+        upload = x.upload
+        record = x.object
         assert upload is not None
         try:
             with x.services.metadata.reading():
@@ -80,13 +81,15 @@ async def _reply(x: Exchange, upload: UploadRecord, number: int) -> Reply:
         part, open_span = await _unfinished_part(x, upload, number)
     else:
         part, open_span = await _completed_part(x, upload, record, number)
-    status, headers = 200, _headers(x, part, attributes)
+    status = 200
+    headers = _headers(x, part, attributes)
     try:
         span = parse_range(x.headers.get("range"), part.size)
     except Unsatisfiable:
         raise invalid_range(x.headers["range"], part.size) from None
     if span is not None:
-        status, headers["content-range"] = 206, span.content_range(part.size)
+        status = 206
+        headers["content-range"] = span.content_range(part.size)
     elif part.checksum is not None and x.headers.get("x-amz-checksum-mode", "").upper() == "ENABLED":
         headers[ALGORITHMS[part.checksum.algorithm].header] = part.checksum.value
     span = span or Span(0, part.size)
@@ -114,7 +117,8 @@ async def _unfinished_part(x: Exchange, upload: UploadRecord, number: int) -> tu
 async def _completed_part(
     x: Exchange, upload: UploadRecord, record: ObjectRecord, number: int
 ) -> tuple[PartRecord, _Open]:
-    metadata, storage_class = x.services.metadata, record.properties.attributes.storage_class
+    metadata = x.services.metadata
+    storage_class = record.properties.attributes.storage_class
     if storage_class in ARCHIVE_CLASSES and x.services.settings.storage.cold_classes == "archive":
         raise S3Error("InvalidObjectState", StorageClass=storage_class)  # also if it is restored
     if metadata.iam_seq is None or record.segments is None:

@@ -42,7 +42,8 @@ def pending_upload(x: Exchange) -> UploadRecord:
 
 
 async def upload_part(x: Exchange) -> Reply:
-    bucket, upload = x.loaded_bucket, pending_upload(x)
+    bucket = x.loaded_bucket
+    upload = pending_upload(x)
     number = part_number(x)
     reject_unsupported_headers(x.headers, x.services.settings)
     content_range = x.headers.get(CONTENT_RANGE)
@@ -91,7 +92,8 @@ async def _check_pending(x: Exchange) -> None:
 
 def _check_algorithm(x: Exchange, upload: UploadRecord) -> str:
     """The checksum algorithm for a part that declares none. Raises S3Error InvalidRequest."""
-    declared, expected = declared_algorithm(x.headers), upload.algorithm
+    declared = declared_algorithm(x.headers)
+    expected = upload.algorithm
     if expected is None:
         return DEFAULT_ALGORITHM
     if declared != expected and (declared is not None or upload.checksum_type == COMPOSITE):

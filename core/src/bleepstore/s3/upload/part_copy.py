@@ -30,7 +30,9 @@ async def upload_part_copy(x: Exchange) -> Reply:
 
 
 async def _copy_part(x: Exchange, source: CopySource) -> Reply:
-    bucket, upload, record = x.loaded_bucket, pending_upload(x), source.object
+    bucket = x.loaded_bucket
+    upload = pending_upload(x)
+    record = source.object
     target = NewPart(bucket, upload, part_number(x), key_of_upload(x, upload))
     header = x.headers.get("x-amz-copy-source-range")
     span = Span(0, record.size) if header is None else parse_copy_range(header, record.size)

@@ -15,7 +15,9 @@ from bleepstore.sqlite.rows import PROPERTY_COLUMNS, load_properties
 
 def adopt(transaction: Transaction, command: c.AdoptObject) -> bool:
     """Adopt the object, if the key has not changed since upstream was read. Raises Refused NO_SUCH_BUCKET."""
-    db, bucket, key = transaction.connection, command.bucket, command.key.encode()
+    db = transaction.connection
+    bucket = command.bucket
+    key = command.key.encode()
     transaction.facts(bucket)
     row = transaction.current(bucket, key)
     if (0 if row is None else row.seq) != command.seq:

@@ -26,7 +26,8 @@ PURGED_VALUES = 8
 
 
 def put_annotation(transaction: Transaction, command: PutAnnotation) -> None:
-    annotation, bucket = command.annotation, command.bucket
+    annotation = command.annotation
+    bucket = command.bucket
     place, version = _version(transaction, command)
     properties, _ = key_versions.properties(transaction, bucket, place[1], version)
     if blob_key(properties.attributes.encryption) != blob_key(annotation.encryption):
@@ -49,7 +50,8 @@ def put_annotation(transaction: Transaction, command: PutAnnotation) -> None:
 
 
 def delete_annotation(transaction: Transaction, command: DeleteAnnotation) -> None:
-    db, bucket = transaction.connection, command.bucket
+    db = transaction.connection
+    bucket = command.bucket
     place, version = _version(transaction, command)
     blob, freed = _existing(transaction, place, command.name)
     if blob is None:
@@ -72,7 +74,8 @@ def rekey_annotation(transaction: Transaction, command: RekeyAnnotation) -> None
 
 
 def purge_annotations(transaction: Transaction, command: PurgeAnnotations) -> None:
-    db, tables = transaction.connection, ("annotation_garbage",)
+    db = transaction.connection
+    tables = ("annotation_garbage",)
     keys = KeyRange(tables, "blob", ("",), (LAST_TEXT,))
     found = keys.keys(db, PURGED_VALUES)
     blobs = [key for key in found if is_intact(transaction, tables, *key)]
@@ -105,7 +108,9 @@ def _changed(
 
     Changes of a replica are not queued. It may lack annotations yet, which would be deleted from its source.
     """
-    bucket, key, row = command.bucket, command.key.encode(), version.row
+    bucket = command.bucket
+    key = command.key.encode()
+    row = version.row
     transaction.event(event, command, row.size, row.etag, row.version)
     if transaction.facts(bucket).rules is None:
         return
@@ -126,7 +131,8 @@ def _existing(transaction: Transaction, place: Place, name: str) -> tuple[str | 
 def _store(
     transaction: Transaction, place: Place, command: PutAnnotation | RekeyAnnotation, replaced: str | None
 ) -> None:
-    db, new = transaction.connection, command.annotation
+    db = transaction.connection
+    new = command.annotation
     if replaced is not None:
         release(db, transaction.seq, replaced, None, INLINE)
     transaction.put_inline(new.blob, command.data)

@@ -29,8 +29,10 @@ class _ServerWrite(Value):
 
 def start_restore(transaction: Transaction, command: StartRestore) -> bool:
     require_mark(transaction)
-    db, bucket = transaction.connection, command.bucket
-    facts, place = transaction.facts(bucket), (bucket, command.key.encode(), command.seq)
+    db = transaction.connection
+    bucket = command.bucket
+    facts = transaction.facts(bucket)
+    place = (bucket, command.key.encode(), command.seq)
     found = key_versions.find_state(transaction, *place)
     if found is None or found.marker:
         raise Refused(Reason.OBJECT_CHANGED)
@@ -75,8 +77,10 @@ def _settle(
     transaction: Transaction, write: _ServerWrite, seq: int, restore: Restore, *, completed: bool
 ) -> bool:
     """Store the missing events of a restore that is ready. Returns whether it has expired and was deleted."""
-    db, key = transaction.connection, write.key.encode()
-    place, has_expired = (write.bucket, key, seq), restore.expiry <= write.at
+    db = transaction.connection
+    key = write.key.encode()
+    place = (write.bucket, key, seq)
+    has_expired = restore.expiry <= write.at
     change = "DELETE FROM restores" if has_expired else "UPDATE restores SET completed = 1"
     db.execute(f"{change} WHERE {_OF_VERSION}", place)
     found = key_versions.find_state(transaction, *place)

@@ -37,7 +37,8 @@ TIME_COLUMNS = (
 def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
     """Raises Refused NOT_FOR_TESTS, NO_SUCH_BUCKET, BUCKET_STATE."""
     require_mark(transaction)
-    db, bucket = transaction.connection, command.bucket
+    db = transaction.connection
+    bucket = command.bucket
     transaction.facts(bucket)
     if bucket in transaction.copied_buckets:
         raise Refused(Reason.BUCKET_STATE, "a snapshot or a fork of the bucket is being copied")
@@ -52,7 +53,8 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
         (oldest,) = db.execute(f"SELECT min({column}) FROM {table} WHERE {rows}", values).fetchone()
         if oldest is not None:
             earlier(oldest)
-    uploads, documents = _aged_uploads(db, bucket, earlier), _aged_documents(transaction, bucket, earlier)
+    uploads = _aged_uploads(db, bucket, earlier)
+    documents = _aged_documents(transaction, bucket, earlier)
 
     transaction.bucket_seq = transaction.next()  # readers cache the row of the bucket
     _record_write_times(db, bucket)

@@ -34,7 +34,8 @@ def check_free(transaction: Transaction, name: str) -> None:
 
 def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
     """Returns its id, which is the next seq. So commands for a deleted bucket never match a new one."""
-    db, bucket = transaction.connection, transaction.next()
+    db = transaction.connection
+    bucket = transaction.next()
     transaction.bucket_seq = transaction.seq
     documents = " ".join(sorted(command.documents))
     db.execute(
@@ -50,7 +51,8 @@ def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
 
 def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     """Raises Refused NO_SUCH_BUCKET, BUCKET_NOT_EMPTY."""
-    db, bucket = transaction.connection, command.bucket
+    db = transaction.connection
+    bucket = command.bucket
     facts = transaction.facts(bucket)
     for table in ("current", "history", "intents"):
         if checked_rows(db, "1", table, "bucket_id = ?1 LIMIT 1", (bucket,)):
@@ -73,7 +75,8 @@ def check_no_snapshots(transaction: Transaction, name: str) -> None:
 
 def end_events(transaction: Transaction, bucket: int, at: int) -> None:
     """Store the event of a bucket's deletion, and end its watches. Call it after ``Transaction.next``."""
-    db, facts = transaction.connection, transaction.facts(bucket)
+    db = transaction.connection
+    facts = transaction.facts(bucket)
     if facts.followed:
         _keep_rules(transaction, bucket, facts.name)
     transaction.bucket_event(BUCKET_REMOVED, facts.name, at)
@@ -84,7 +87,8 @@ def end_events(transaction: Transaction, bucket: int, at: int) -> None:
 
 def remove_bucket(transaction: Transaction, bucket: int) -> None:
     """Delete the rows of a bucket that has no versions. Call it after ``Transaction.next``."""
-    db, facts = transaction.connection, transaction.facts(bucket)
+    db = transaction.connection
+    facts = transaction.facts(bucket)
     transaction.bucket_seq = transaction.seq
     transaction.usage.drop(bucket)
     upload_parts.drop_bucket(db, transaction.seq, bucket, facts.name)
@@ -115,7 +119,8 @@ def _keep_rules(transaction: Transaction, bucket: int, name: str) -> None:
 
 def put_bucket_document(transaction: Transaction, command: c.PutBucketDocument) -> None:
     """Raises Refused NO_SUCH_BUCKET, BUCKET_STATE, DOCUMENT_CHANGED."""
-    db, bucket = transaction.connection, command.bucket
+    db = transaction.connection
+    bucket = command.bucket
     facts = transaction.facts(bucket)
     version_locks.check_bucket_document(facts, command.name, command.body)
     _check_replication(facts, command)

@@ -12,7 +12,8 @@ _WATCH = "watches WHERE bucket_id = ? AND watcher = ?"
 
 def watch_bucket(transaction: Transaction, command: WatchBucket) -> int | None:
     """Raises Refused NO_SUCH_BUCKET."""
-    db, bucket = transaction.connection, command.bucket
+    db = transaction.connection
+    bucket = command.bucket
     needs_document = bucket != ALL_BUCKETS and not transaction.facts(bucket).watched
     watch = bucket, command.watcher
     if command.cursor is not None and not db.execute(f"SELECT 1 FROM {_WATCH}", watch).fetchone():

@@ -111,7 +111,8 @@ def keep_key(transaction: Transaction, source: int, key: bytes) -> None:
 
 def _copy(transaction: Transaction, source: int, target: int, first: bytes, last: bytes) -> None:
     """Copy the rows from ``first`` to ``last``, except those in ``copied_keys``."""
-    db, usage = transaction.connection, transaction.usage
+    db = transaction.connection
+    usage = transaction.usage
     values: dict[str, Any] = {"source": source, "target": target, "first": first, "last": last}
     # Else the copy of a damaged row would get a right seal.
     check_where(db, "current", "bucket_id = :source AND key BETWEEN :first AND :last", values)
@@ -141,7 +142,8 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     if lists and db.execute(_USE_COPIED_LISTS, {**values, "seq": transaction.seq}).rowcount != lists:
         raise DamagedRow("current")
     transaction.seq += lists
-    more, counts_overhead = 0, usage.counts_overhead(target)
+    more = 0
+    counts_overhead = usage.counts_overhead(target)
     if counts_overhead:
         query = f"SELECT sum({overhead.OF_VERSION}) {_ROWS}"
         (more,) = db.execute(query, {**values, "source": target}).fetchone()

@@ -64,7 +64,8 @@ def prepare(transaction: Transaction, command: c.Command) -> None:
 
 
 def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
-    db, source = transaction.connection, command.source
+    db = transaction.connection
+    source = command.source
     bucket, snapshot = _checked_source(transaction, command)
     if HIDDEN in command.name or (command.is_fork and not command.name):
         raise Refused(Reason.BUCKET_STATE, f"{command.name!r} is not a valid name.")
@@ -104,7 +105,8 @@ def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
 
 def _checked_source(transaction: Transaction, command: BeginCopy) -> tuple[str, str]:
     """The name of the bucket, and the version of its snapshot if that is the source. Raises Refused."""
-    db, source = transaction.connection, command.source
+    db = transaction.connection
+    source = command.source
     bucket, hidden, snapshot = transaction.facts(source).name.partition(HIDDEN)
     if hidden and not (bucket and snapshot and command.is_fork):
         raise Refused(Reason.NO_SUCH_BUCKET)
@@ -138,7 +140,8 @@ def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     if account is None:
         return used.objects, used.bytes
     has_overhead = account.max_bytes is not None
-    objects, size = used.objects, used.bytes + (usage.overhead_of(source) if has_overhead else 0)
+    objects = used.objects
+    size = used.bytes + (usage.overhead_of(source) if has_overhead else 0)
     is_exact = transaction.facts(source).versioning is None and not used.parts
     if not (is_exact or has_ample_room(account, objects, size)):
         values = {"source": source, "overhead": has_overhead}
@@ -163,7 +166,8 @@ def is_running(transaction: Transaction, target: int) -> bool:
 
 
 def copy_rows(transaction: Transaction, command: CopyRows) -> bool:
-    db, target = transaction.connection, command.target
+    db = transaction.connection
+    target = command.target
     name = transaction.facts(target).name
     if name.startswith(HIDDEN):
         raise Refused(Reason.NO_SUCH_BUCKET)

@@ -38,7 +38,8 @@ def check_key(transaction: Transaction, command: Command) -> None:
 
     Such a command comes from a plugin, or from a request that began before the store got its dialect.
     """
-    prefix, key = transaction.refused_key_prefix, getattr(getattr(command, "command", command), "key", None)
+    prefix = transaction.refused_key_prefix
+    key = getattr(getattr(command, "command", command), "key", None)
     if isinstance(key, str) and key.startswith(prefix) and not isinstance(command, _ENDING):
         raise Refused(Reason.BUCKET_STATE, f"In this store, no key can begin with {prefix!r}.")
 

@@ -23,7 +23,8 @@ _NEXT_CURRENT = _NEXT_VERSION.format(table="current", marker="0")
 
 
 def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
-    db, target = transaction.connection, command.target
+    db = transaction.connection
+    target = command.target
     facts = transaction.facts(target)
     if facts.name.startswith(HIDDEN):
         raise Refused(Reason.NO_SUCH_BUCKET)
@@ -49,7 +50,8 @@ def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
 
 
 def drop_rows(transaction: Transaction, command: DropRows) -> bool:
-    db, target = transaction.connection, command.target
+    db = transaction.connection
+    target = command.target
     check(db, "buckets", target)
     name = db.execute("SELECT name FROM buckets WHERE id = ?", (target,)).fetchone()
     if name is None:
@@ -58,7 +60,8 @@ def drop_rows(transaction: Transaction, command: DropRows) -> bool:
         raise Refused(Reason.BUCKET_STATE, "The bucket was not dropped.")
     if target in transaction.copied_buckets:
         raise Refused(Reason.BUCKET_STATE, "A running copy still reads the bucket.")
-    seq, left = transaction.next(), max(command.rows, 1)
+    seq = transaction.next()
+    left = max(command.rows, 1)
     write = DeleteObject(id=command.id, at=command.at, bucket=target, key="")
     # A key never has older versions without its latest one.
     for table, order, query in (

@@ -20,7 +20,9 @@ NO_PART = 0
 
 
 def put_data_key(transaction: Transaction, command: c.PutDataKey) -> None:
-    db, key, seq = transaction.connection, command.key, transaction.next()
+    db = transaction.connection
+    key = command.key
+    seq = transaction.next()
     transaction.bucket_seq = seq  # makes all processes look for a new generation
     wrapping = (key.provider, key.provider_key, key.wrapped, key.id)
     updated = db.execute("UPDATE keys SET provider = ?, provider_key = ?, wrapped = ? WHERE id = ?", wrapping)
@@ -36,15 +38,19 @@ def put_data_key(transaction: Transaction, command: c.PutDataKey) -> None:
 
 def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
     """Replace the blobs of a version. Raises Refused NO_SUCH_BUCKET, OBJECT_CHANGED."""
-    db, bucket, key = transaction.connection, command.bucket, command.key.encode()
+    db = transaction.connection
+    bucket = command.bucket
+    key = command.key.encode()
     transaction.facts(bucket)
     found = key_versions.find_state(transaction, bucket, key, command.seq)
     if found is None or found.marker:
         raise Refused(Reason.OBJECT_CHANGED)
-    row, before = found.row, key_versions.properties(transaction, bucket, key, found)[0].attributes
+    row = found.row
+    before = key_versions.properties(transaction, bucket, key, found)[0].attributes
     if before.encryption != command.replaces or sum(size for _, size in command.blobs) != row.size:
         raise Refused(Reason.OBJECT_CHANGED)
-    seq, inline = transaction.next(), int(command.data is not None)
+    seq = transaction.next()
+    inline = int(command.data is not None)
     if blob_key(before.encryption) is None and (written := time_in_name(row.blob)) is not None:
         write_times.record_before_encryption(transaction, command, row, written)
     if command.data is not None:

@@ -96,7 +96,8 @@ def run_task(transaction: Transaction, command: Command, apply: Callable[[Transa
     """Apply the command of a task, and mark the task as succeeded. Raises Refused, also JOB_STATE."""
     if isinstance(command, Reserve | Release):
         return apply(transaction, command)
-    db, task = transaction.connection, [int(number) for number in command.id.split(" ")[1:3]]
+    db = transaction.connection
+    task = [int(number) for number in command.id.split(" ")[1:3]]
     check(db, "job_tasks", *task)
     is_open = db.execute(f"SELECT 1 FROM job_tasks WHERE {_TASK} AND status IS NULL", task).fetchone()
     if (
@@ -109,7 +110,8 @@ def run_task(transaction: Transaction, command: Command, apply: Callable[[Transa
 
 
 def record_tasks(transaction: Transaction, command: c.RecordJobTasks) -> None:
-    db, (done, ended) = transaction.connection, _read(transaction, command.job, "done, ended")
+    db = transaction.connection
+    (done, ended) = _read(transaction, command.job, "done, ended")
     if ended is not None or command.last < done:
         raise Refused(Reason.JOB_STATE)
     transaction.next()
@@ -131,7 +133,8 @@ def record_tasks(transaction: Transaction, command: c.RecordJobTasks) -> None:
 
 
 def forget_tasks(transaction: Transaction, command: c.ForgetJobTasks) -> None:
-    db, (first, ended) = transaction.connection, _read(transaction, command.job, "forgotten, ended")
+    db = transaction.connection
+    (first, ended) = _read(transaction, command.job, "forgotten, ended")
     if ended is None:
         raise Refused(Reason.JOB_STATE)
     transaction.next()

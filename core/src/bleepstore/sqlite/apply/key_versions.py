@@ -182,7 +182,9 @@ def growth(
     old: CurrentRow | None,
 ) -> tuple[int, int]:
     """Objects and bytes that a new version adds to the usage. ``old``: the current version."""
-    bucket, key, facts = write.bucket, write.key.encode(), transaction.facts(write.bucket)
+    bucket = write.bucket
+    key = write.key.encode()
+    facts = transaction.facts(write.bucket)
     replaced = None if old is None else Found(old, marker=False, is_current=True)
     if facts.versioning is not None:
         replaced = find(transaction, bucket, key, NULL_VERSION) if facts.versioning == SUSPENDED else None
@@ -232,8 +234,11 @@ def put_latest(
 
     Only the ``row`` of a replica or of an imported version has a version id already.
     """
-    bucket, key, facts = write.bucket, write.key.encode(), transaction.facts(write.bucket)
-    versioning, is_queued = facts.versioning, facts.tracked and row.version is None
+    bucket = write.bucket
+    key = write.key.encode()
+    facts = transaction.facts(write.bucket)
+    versioning = facts.versioning
+    is_queued = facts.tracked and row.version is None
     more = overhead.of_properties(properties) if transaction.usage.counts_overhead(bucket) else 0
     if versioning is not None:
         _make_room(transaction, write, key, old, row.seq, versioning)
@@ -262,7 +267,8 @@ def put_older(
     transaction: Transaction, write: Write, row: CurrentRow, properties: ObjectProperties, parts: int
 ) -> None:
     """Add a replica that is older than the latest version."""
-    bucket, key = write.bucket, write.key.encode()
+    bucket = write.bucket
+    key = write.key.encode()
     values = (bucket, key, *row, *dump_properties(properties), parts, write.at)
     transaction.connection.execute(_PUT_OLDER, values)
     write_times.record(transaction, write, row)
@@ -287,7 +293,9 @@ def delete_latest(
     transaction: Transaction, write: Write, old: CurrentRow | None, event: str = REMOVED
 ) -> Deleted:
     """Delete an object without a version id. With versioning this adds a delete marker."""
-    bucket, key, facts = write.bucket, write.key.encode(), transaction.facts(write.bucket)
+    bucket = write.bucket
+    key = write.key.encode()
+    facts = transaction.facts(write.bucket)
     if facts.versioning is not None:
         return _hide_latest(transaction, write, old, event)
     if old is None:
@@ -323,7 +331,9 @@ def put_marker(
     is_latest: bool = True,
 ) -> None:
     """Add a delete marker. Only a replica can be older than the latest version."""
-    db, bucket, key = transaction.connection, write.bucket, write.key.encode()
+    db = transaction.connection
+    bucket = write.bucket
+    key = write.key.encode()
     versioning = transaction.facts(bucket).versioning
     assert versioning is not None
     if is_latest:
@@ -341,7 +351,8 @@ def _make_room(
     transaction: Transaction, write: Write, key: bytes, old: CurrentRow | None, seq: int, versioning: str
 ) -> None:
     """Move the latest version to ``history``. If versioning is suspended, delete the version ``null``."""
-    db, bucket = transaction.connection, write.bucket
+    db = transaction.connection
+    bucket = write.bucket
     if versioning == SUSPENDED:
         null = find(transaction, bucket, key, NULL_VERSION)
         if null is not None:
@@ -364,10 +375,12 @@ def delete_version(
     transaction: Transaction, write: c.DeleteObject, version: str, found: Found | None
 ) -> Deleted:
     """Delete a version permanently. The newest remaining version becomes the latest one."""
-    bucket, key = write.bucket, write.key.encode()
+    bucket = write.bucket
+    key = write.key.encode()
     if found is None:
         return Deleted(version=version, was_there=False)
-    row, seq = found.row, transaction.seq + 1
+    row = found.row
+    seq = transaction.seq + 1
     remove(transaction, write, key, found, seq)
     transaction.next()
     if found.is_current or transaction.current(bucket, key) is None:
@@ -401,7 +414,8 @@ def _restore_newest(transaction: Transaction, bucket: int, key: bytes) -> None:
     if newest is None:
         return
     seq, marker = newest
-    where, values = "WHERE bucket_id = ? AND key = ? AND seq = ?", (bucket, key, seq)
+    where = "WHERE bucket_id = ? AND key = ? AND seq = ?"
+    values = (bucket, key, seq)
     if marker:
         db.execute(f"UPDATE history SET since = NULL {where}", values)
     else:

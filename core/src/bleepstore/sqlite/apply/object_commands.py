@@ -43,7 +43,8 @@ def commit_object(transaction: Transaction, command: c.CommitObject) -> Committe
         key_versions.check_quota(transaction, command, command.content.size, command.properties, old)
     else:
         write_intents.end(transaction.connection, command.bucket, key, command.reservation)
-    (seq, modified), content = key_versions.next_version(transaction, command, old), command.content
+    (seq, modified) = key_versions.next_version(transaction, command, old)
+    content = command.content
     inline = 0
     if content.data is not None and content.blob is not None:
         transaction.put_inline(content.blob, content.data)
@@ -65,8 +66,11 @@ def commit_object(transaction: Transaction, command: c.CommitObject) -> Committe
 
 def restore_version(transaction: Transaction, command: c.RestoreVersion) -> Committed:
     """Add a new latest version that shares the bytes of an older one, and has its properties."""
-    db, bucket, key = transaction.connection, command.bucket, command.key.encode()
-    facts, holder = transaction.facts(bucket), command.snapshot or bucket
+    db = transaction.connection
+    bucket = command.bucket
+    key = command.key.encode()
+    facts = transaction.facts(bucket)
+    holder = command.snapshot or bucket
     if command.snapshot is not None:
         if not (
             transaction.is_hidden(holder) and transaction.facts(holder).name.startswith(facts.name + HIDDEN)
@@ -84,7 +88,8 @@ def restore_version(transaction: Transaction, command: c.RestoreVersion) -> Comm
         raise Refused(Reason.SOURCE_CHANGED)
     source = found.row
     properties, parts = key_versions.properties(transaction, holder, key, found)
-    is_annotated, place = transaction.facts(holder).annotated, (holder, key, source.seq)
+    is_annotated = transaction.facts(holder).annotated
+    place = (holder, key, source.seq)
     size = source.size + (annotation_rows.overhead_of(transaction, place) if is_annotated else 0)
     key_versions.check_quota(transaction, command, size, properties, old)
     seq, modified = key_versions.next_version(transaction, command, old)
@@ -197,7 +202,9 @@ def _replicate_change(
     work: int,
 ) -> None:
     """Queue a change for the targets of the bucket, unless it came from another bucket."""
-    bucket, key, row = command.bucket, command.key.encode(), found.row
+    bucket = command.bucket
+    key = command.key.encode()
+    row = found.row
     if transaction.facts(bucket).rules is None or command.replica:
         return
     properties, _ = key_versions.properties(transaction, bucket, key, found)
@@ -234,8 +241,10 @@ def _named(transaction: Transaction, command: c.PutObjectDocument, key: bytes) -
 
 
 def lock_version(transaction: Transaction, command: c.LockVersion) -> None:
-    bucket, key = command.bucket, command.key.encode()
-    facts, found = transaction.facts(bucket), key_versions.find_state(transaction, bucket, key, command.seq)
+    bucket = command.bucket
+    key = command.key.encode()
+    facts = transaction.facts(bucket)
+    found = key_versions.find_state(transaction, bucket, key, command.seq)
     if not facts.locked:
         raise Refused(Reason.BUCKET_STATE, "Bucket is missing Object Lock Configuration")
     if found is None or found.marker:

@@ -30,7 +30,8 @@ def rename_object(transaction: Transaction, command: RenameObject) -> str | None
 
 
 def reserve_rename(transaction: Transaction, reserve: ReserveRename) -> Reserved | None:
-    db, command = transaction.connection, reserve.command
+    db = transaction.connection
+    command = reserve.command
     if _earlier_result(transaction, command) is not None:
         return None
     for key in (command.source, command.key):
@@ -44,8 +45,11 @@ def reserve_rename(transaction: Transaction, reserve: ReserveRename) -> Reserved
 
 def commit_rename(transaction: Transaction, commit: CommitRename) -> None:
     """The destination gets the properties that the source has now, because an intent does not hold them."""
-    db, command, bucket = transaction.connection, commit.command, commit.command.bucket
-    source_key, key = command.source.encode(), command.key.encode()
+    db = transaction.connection
+    command = commit.command
+    bucket = commit.command.bucket
+    source_key = command.source.encode()
+    key = command.key.encode()
     source = transaction.current(bucket, source_key)
     holders = {write_intents.find(db, bucket, source_key), write_intents.find(db, bucket, key)}
     if source is None or source.seq != command.seq or holders != {commit.reservation}:
@@ -79,7 +83,8 @@ def _decide(
     transaction: Transaction, command: RenameObject
 ) -> tuple[CurrentRow, ObjectProperties, int, CurrentRow | None]:
     """The source, its properties, the number of its parts, and the destination. Raises Refused."""
-    bucket, source_key = command.bucket, command.source.encode()
+    bucket = command.bucket
+    source_key = command.source.encode()
     source = transaction.current(bucket, source_key)
     if source is None or source.seq != command.seq or command.source == command.key:
         raise Refused(Reason.SOURCE_CHANGED)
@@ -156,7 +161,8 @@ def _check_quota(
     old: CurrentRow | None,
 ) -> None:
     """Raises Refused QUOTA_EXCEEDED. The usage grows only if the source stays as an older version."""
-    bucket, usage = command.bucket, transaction.usage
+    bucket = command.bucket
+    usage = transaction.usage
     if not usage.limited(bucket):
         return
     objects, size = key_versions.growth(transaction, command, source.size, properties, old)

@@ -94,7 +94,8 @@ def _register(
     transaction: Transaction, write: Write, replica: Replica, row: CurrentRow
 ) -> tuple[CurrentRow, bool]:
     """The row with the id, date and ``seq`` of the replica, and whether it is the latest version."""
-    bucket, key = write.bucket, write.key.encode()
+    bucket = write.bucket
+    key = write.key.encode()
     transaction.track(bucket)
     lower = _seq_below_newer(transaction, bucket, key, replica)
     row = row._replace(seq=lower or row.seq, version=replica.version, modified=replica.modified)

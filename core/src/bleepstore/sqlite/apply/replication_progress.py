@@ -29,7 +29,8 @@ def configure(transaction: Transaction, bucket: int) -> None:
 
     Queue and ledger of other targets are kept, so that a rule that is added again copies nothing twice.
     """
-    db, rules = transaction.connection, transaction.facts(bucket).rules
+    db = transaction.connection
+    rules = transaction.facts(bucket).rules
     check(db, "replication_targets", bucket)
     db.execute("UPDATE replication_targets SET enabled = 0 WHERE bucket_id = ?", (bucket,))
     db.executemany(
@@ -40,7 +41,8 @@ def configure(transaction: Transaction, bucket: int) -> None:
 
 
 def walk_existing(transaction: Transaction, command: c.WalkExisting) -> bool:
-    db, place = transaction.connection, (command.bucket, command.target)
+    db = transaction.connection
+    place = (command.bucket, command.target)
     transaction.facts(command.bucket)
     check(db, "replication_targets", *place)
     row = db.execute(f"SELECT walked, again FROM replication_targets WHERE {_TARGET} AND enabled", place)
@@ -74,7 +76,8 @@ def _queue_existing(
     transaction: Transaction, command: c.WalkExisting, version: replication_queue.Version, *, again: bool
 ) -> None:
     """Queue a version that the walk has reached, if needed. ``again``: the target has lost its copies."""
-    db, rules = transaction.connection, transaction.facts(command.bucket).rules
+    db = transaction.connection
+    rules = transaction.facts(command.bucket).rules
     rule = None if rules is None else rules.for_target(command.target, version.key, version.properties)
     if rule is None:
         return
@@ -88,14 +91,16 @@ def _queue_existing(
 
 
 def queue_versions(transaction: Transaction, command: c.QueueVersions) -> int:
-    rules, queued = transaction.facts(command.bucket).rules, 0
+    rules = transaction.facts(command.bucket).rules
+    queued = 0
     if rules is None:
         return 0
     transaction.next()
     for key, entries in groupby(command.versions, key=lambda entry: entry[0]):
         works = {seq: work for _, seq, work in entries}
         for version in replication_queue.versions(transaction, command.bucket, key):
-            work, properties = works.get(version.seq), version.properties
+            work = works.get(version.seq)
+            properties = version.properties
             if not work:
                 continue
             if work & DATA or properties is None:
@@ -109,7 +114,8 @@ def queue_versions(transaction: Transaction, command: c.QueueVersions) -> int:
 
 
 def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
-    db, place = transaction.connection, (command.bucket, command.key.encode(), command.seq, command.target)
+    db = transaction.connection
+    place = (command.bucket, command.key.encode(), command.seq, command.target)
     transaction.facts(command.bucket)
     replication_queue.check_entries(transaction, *place)
     row = db.execute(
@@ -148,10 +154,12 @@ def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
 def _failure_event(
     transaction: Transaction, command: c.RecordAttempt, place: tuple[int, bytes, int, str]
 ) -> None:
-    db, found = transaction.connection, key_versions.find_state(transaction, *place[:3])
+    db = transaction.connection
+    found = key_versions.find_state(transaction, *place[:3])
     if found is None:
         return
-    failure, row = None, found.row
+    failure = None
+    row = found.row
     if command.reason:
         rule, queued = db.execute(
             f"SELECT rule, queued FROM replication_queue WHERE {_ENTRY}", place
@@ -182,7 +190,8 @@ def _queue_newest_again(transaction: Transaction, command: c.RecordAttempt) -> N
 
 
 def record_target(transaction: Transaction, command: c.RecordTarget) -> None:
-    db, place = transaction.connection, (command.bucket, command.target)
+    db = transaction.connection
+    place = (command.bucket, command.target)
     transaction.facts(command.bucket)
     transaction.next()
     check(db, "replication_targets", *place)

@@ -102,7 +102,8 @@ def marker_expired(transaction: Transaction, write: Write, seq: int) -> None:
 
 def version_changed(transaction: Transaction, write: Write, version: Version, work: int) -> None:
     """Queue a change of tags, ACL or lock. New tags can also make a rule match the version."""
-    rules, bucket = transaction.facts(write.bucket).rules, write.bucket
+    rules = transaction.facts(write.bucket).rules
+    bucket = write.bucket
     if rules is None or version.properties is None:
         return
     check_entries(transaction, bucket, write.key.encode(), version.seq)

@@ -131,7 +131,8 @@ class Transaction:
     def load_sinks(self) -> None:
         """Read which events must be stored."""
         sinks = self.connection.execute("SELECT only_followed FROM sinks").fetchall()
-        self.has_sinks, self.wants_all = bool(sinks), (0,) in sinks
+        self.has_sinks = bool(sinks)
+        self.wants_all = (0,) in sinks
 
     def save(self) -> None:
         """Write the counters to the database."""

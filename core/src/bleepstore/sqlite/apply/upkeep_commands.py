@@ -27,7 +27,8 @@ def forget_garbage(transaction: Transaction, command: c.ForgetGarbage) -> None:
 def mend_inline(transaction: Transaction, command: MendInline) -> None:
     """It always counts as a change, because the other replicas may have no damage."""
     transaction.next()
-    db, names = transaction.connection, json.dumps([*command.blobs])
+    db = transaction.connection
+    names = json.dumps([*command.blobs])
     wanted = "blob IN (SELECT value FROM json_each(?1))"
     query = f"SELECT blob, crc, CAST(data AS BLOB) FROM inline WHERE {wanted}"
     intact = {name: crc32(data or b"") == crc for name, crc, data in db.execute(query, (names,))}

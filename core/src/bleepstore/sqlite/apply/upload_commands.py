@@ -14,7 +14,8 @@ from bleepstore.sqlite.apply.transaction import Transaction
 
 def create_upload(transaction: Transaction, command: c.CreateUpload) -> UploadRecord:
     transaction.facts(command.bucket)
-    usage, properties = transaction.usage, command.properties
+    usage = transaction.usage
+    properties = command.properties
     if usage.limited(command.bucket):
         old = transaction.current(command.bucket, command.key.encode())
         objects, _ = key_versions.growth(transaction, command, 0, properties, old)
@@ -28,7 +29,8 @@ def commit_part(transaction: Transaction, command: c.CommitPart) -> Committed:
     transaction.facts(command.bucket)
     upload = upload_parts.pending(transaction.connection, command.bucket, command.key, command.upload)
     _count_part(transaction, upload, command.number, command.content.size)
-    seq, content = transaction.next(), command.content
+    seq = transaction.next()
+    content = command.content
     if content.data is not None and content.blob is not None:
         transaction.put_inline(content.blob, content.data)
     found = upload_parts.whole(content, upload)
@@ -52,7 +54,8 @@ def copy_part(transaction: Transaction, command: c.CopyPart) -> Committed:
 
 def _count_part(transaction: Transaction, upload: UploadRecord, number: int, size: int) -> None:
     """Add a part to the usage, and subtract the part that it replaces. Raises Refused QUOTA_EXCEEDED."""
-    usage, bucket = transaction.usage, upload.bucket
+    usage = transaction.usage
+    bucket = upload.bucket
     count, replaced = upload_parts.held(transaction.connection, upload, number)
     overhead = ENTRY * (1 - count) if usage.counts_overhead(bucket) else 0
     usage.check(bucket, 0, size - replaced + overhead)
@@ -67,7 +70,8 @@ def _overhead(transaction: Transaction, upload: UploadRecord, held: int) -> int:
 def complete_upload(transaction: Transaction, command: c.CompleteUpload) -> Committed:
     """Make an object of the parts. A completed upload returns the same result again."""
     db = transaction.connection
-    facts, key = transaction.facts(command.bucket), command.key.encode()
+    facts = transaction.facts(command.bucket)
+    key = command.key.encode()
     upload = upload_parts.find(db, command.bucket, command.key, command.upload)
     if upload.completed is not None:
         return upload.completed
@@ -75,7 +79,8 @@ def complete_upload(transaction: Transaction, command: c.CompleteUpload) -> Comm
         replica_versions.check(transaction, command, command.replica)
     old = transaction.current(command.bucket, key)
     held, held_bytes = upload_parts.held(db, upload)
-    overhead, properties = _overhead(transaction, upload, held), upload_parts.finished(upload, command)
+    overhead = _overhead(transaction, upload, held)
+    properties = upload_parts.finished(upload, command)
     if command.reservation is None:
         if upload.generation != command.generation:
             raise Refused(Reason.UPLOAD_CHANGED)
@@ -84,7 +89,8 @@ def complete_upload(transaction: Transaction, command: c.CompleteUpload) -> Comm
     else:
         write_intents.end(transaction.connection, command.bucket, key, command.reservation)
     transaction.usage.add(command.bucket, parts=-held, part_bytes=-held_bytes, overhead=-overhead)
-    (seq, modified), content = key_versions.next_version(transaction, command, old), command.content
+    (seq, modified) = key_versions.next_version(transaction, command, old)
+    content = command.content
     if content is None:
         count = upload_parts.adopt(db, seq, upload, command.parts)
     else:
@@ -114,7 +120,8 @@ def complete_upload(transaction: Transaction, command: c.CompleteUpload) -> Comm
 
 def abort_upload(transaction: Transaction, command: c.AbortUpload) -> None:
     """Delete an upload with its parts. If it is completed, delete only its row."""
-    db, key = transaction.connection, command.key.encode()
+    db = transaction.connection
+    key = command.key.encode()
     deleted = upload_parts.deleted_bucket(db, command.bucket)
     name = deleted or transaction.facts(command.bucket).name
     upload = upload_parts.find(db, command.bucket, command.key, command.upload)

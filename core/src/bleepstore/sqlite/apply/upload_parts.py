@@ -84,7 +84,8 @@ def pending(connection: sqlite3.Connection, bucket: int, key: str, upload: str) 
 def held(connection: sqlite3.Connection, upload: UploadRecord, number: int | None = None) -> tuple[int, int]:
     """Number and total size of an upload's parts, or of the part with this number."""
     first, last = (0, MAX_NUMBER) if number is None else (number, number)
-    where, values = "list = ?1 AND number BETWEEN ?2 AND ?3", (upload.segments, first, last)
+    where = "list = ?1 AND number BETWEEN ?2 AND ?3"
+    values = (upload.segments, first, last)
     ((count, size),) = checked_rows(connection, "count(*), coalesce(sum(size), 0)", "parts", where, values)
     return count, size
 

@@ -104,7 +104,8 @@ class UsageCounters:
 
         ``overhead``: 0 unless :meth:`counts_overhead`.
         """
-        limited, gain = self.limited(bucket), self._gains.get(bucket)
+        limited = self.limited(bucket)
+        gain = self._gains.get(bucket)
         if gain is None:
             if len(self._gains) >= GAINING:
                 self._write_rows()
@@ -150,7 +151,8 @@ class UsageCounters:
         Other commands wait for this one. So for large buckets, only changes are counted from now on, and
         :meth:`complete_overhead` later adds the overhead that they have now.
         """
-        db, left = self._connection, MAX_ROWS
+        db = self._connection
+        left = MAX_ROWS
         self._write_rows()
         limited = {bucket for (bucket,) in db.execute(LIMITED)}
         counted = {bucket for (bucket,) in db.execute("SELECT bucket_id FROM overhead")}
@@ -176,7 +178,9 @@ class UsageCounters:
 
     def recount(self, bucket: int) -> None:
         """Replace the usage of a bucket by a full count."""
-        db, owner, overhead = self._connection, self.owner(bucket), 0
+        db = self._connection
+        owner = self.owner(bucket)
+        overhead = 0
         used = self._read(owner, bucket)
         objects, size, parts, part_bytes = db.execute(COUNT, {"bucket": bucket}).fetchone()
         if self.counts_overhead(bucket):

@@ -23,13 +23,16 @@ from bleepstore.sqlite.checksums import seals
 
 def reserve(transaction: Transaction, command: c.Reserve) -> Reserved:
     """Decide a write, and record its intent. Raises :class:`Refused`."""
-    db, announced = transaction.connection, command.command
-    bucket, key = announced.bucket, announced.key.encode()
+    db = transaction.connection
+    announced = command.command
+    bucket = announced.bucket
+    key = announced.key.encode()
     transaction.facts(bucket)
     held = find(db, bucket, key)
     if held is not None:
         raise Refused(Reason.HELD, held)
-    row, growth = transaction.current(bucket, key), 0
+    row = transaction.current(bucket, key)
+    growth = 0
     if isinstance(announced, c.DeleteObject):
         row = check_deletion(announced, only_version(announced, row))
         if row is None:

@@ -59,7 +59,9 @@ def _text_or_bytes(text: bytes) -> str | bytes:
 def _steps_of_table(
     database: sqlite3.Connection, table: str, damaged: list[DamagedKey], limit: int
 ) -> Iterator[None]:
-    sealed, changed, orphans = SEALED[table], list[Any](), list[Any]()
+    sealed = SEALED[table]
+    changed = list[Any]()
+    orphans = list[Any]()
     stored = f"SELECT seal FROM {table}_seals WHERE {sealed.same_key('t')}"
     cursor = database.execute(f"SELECT {sealed.columns}, ({stored}) FROM {table} t")
     while len(changed) < limit and (rows := cursor.fetchmany(ROWS)):

@@ -28,7 +28,8 @@ class FillSeals(Command):
 
 def fill_seals(database: sqlite3.Connection, command: FillSeals) -> None:
     tables, *cursor = database.execute("SELECT tables, k1, k2, k3, k4 FROM seal_progress").fetchone()
-    left, done = ROWS, 0
+    left = ROWS
+    done = 0
     for table in [*SEALED][tables:]:
         sealed = SEALED[table]
         if cursor[0] is None and (left := left - _delete_old_seals(database, table, left)) == 0:

@@ -166,8 +166,10 @@ def keep_seals(database: sqlite3.Connection) -> bool:
 
 def _triggers() -> Iterator[str]:
     for number, (table, sealed) in enumerate(SEALED.items()):
-        columns, is_sealed = sealed.columns.split(", "), f"(SELECT tables > {number} FROM seal_progress)"
-        new, old = [f"NEW.{name}" for name in columns], ", ".join(f"OLD.{name}" for name in columns)
+        columns = sealed.columns.split(", ")
+        is_sealed = f"(SELECT tables > {number} FROM seal_progress)"
+        new = [f"NEW.{name}" for name in columns]
+        old = ", ".join(f"OLD.{name}" for name in columns)
         fail = f"RAISE(ABORT, '{MISMATCH.format(table)}')"
         add = f"""INSERT INTO {table}_seals ({sealed.keys}, seal)
             VALUES ({", ".join(new[: sealed.width])}, seal({", ".join(new)}))

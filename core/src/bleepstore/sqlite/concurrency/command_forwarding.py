@@ -104,7 +104,9 @@ class _End(asyncio.Protocol):
                 return
             data = b"".join(self._pieces)
             self._pieces.clear()
-        view, at, end = memoryview(data), 0, len(data)
+        view = memoryview(data)
+        at = 0
+        end = len(data)
         self._needed = HEAD.size
         while end - at >= HEAD.size:
             size, number = HEAD.unpack_from(data, at)
@@ -150,7 +152,8 @@ class CommandServer:
     ) -> None:
         """``submit`` queues a command with its submission time; ``hold`` pauses the queue until a future is
         done; ``role`` is the locked file of the writer role."""
-        self._path, self._role = path, role
+        self._path = path
+        self._role = role
         self.submit = submit
         self.hold = hold
         self._marked = 0.0
@@ -402,7 +405,8 @@ def _failure(error: BaseException) -> bytes:
 
 
 def _settle(future: asyncio.Future[Any], payload: memoryview) -> None:
-    status, value = payload[0], unpack(payload[1:])
+    status = payload[0]
+    value = unpack(payload[1:])
     if status == DONE:
         future.set_result(value)
     elif status == REFUSED:

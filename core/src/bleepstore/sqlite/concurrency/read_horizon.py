@@ -139,7 +139,8 @@ class ReadHorizon:
 
     def hold(self) -> int:
         """Keep the current state readable; returns its seq for :meth:`release`."""
-        counts, seq = self._counts, self._committed[0]
+        counts = self._counts
+        seq = self._committed[0]
         counts[seq] = counts.get(seq, 0) + 1
         if len(counts) == 1:
             _U64.pack_into(self._slot, 0, seq)

@@ -23,7 +23,8 @@ from bleepstore.storage.disk_files import file_calls
 DESCRIPTORS = Path("/proc/self/fd")
 FURTHER_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108 - the socket gets a private folder in them
 """They are tried after the system's folder for temporary files, which may be on the same drive."""
-_PREFIX, _NAME = "bleepstore-", "socket"
+_PREFIX = "bleepstore-"
+_NAME = "socket"
 _NO_SOCKETS = frozenset(
     {errno.EOPNOTSUPP, errno.ENOTSUP, errno.EPERM, errno.EACCES, errno.ENOSYS, errno.EINVAL, errno.EIO}
 )

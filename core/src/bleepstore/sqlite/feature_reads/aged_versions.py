@@ -35,7 +35,8 @@ async def aged_versions(
     async def read(keys: KeyRange, limit: int) -> list[AgedVersion]:
         return _versions(await reader.rows(_FOLLOWING, (bucket, keys.first[1], keys.last[1], limit)))
 
-    mark, page = after[0].encode(), Page[AgedVersion]()
+    mark = after[0].encode()
+    page = Page[AgedVersion]()
     if after[1]:
         try:
             reader.check_where("history", _REST, (bucket, mark, after[1], limit))

@@ -71,7 +71,8 @@ def _difference(row: tuple[Any, ...], *, keeps_versions: bool) -> Difference:
     key, latest, exists, seq, size, overhead, is_null, *replaced = row
     latest_size, latest_overhead, older_marker, older_size, older_overhead = replaced
     change = ChangedKey(key.decode(), latest, exists == 1, seq, None, size, overhead, is_known=True)
-    objects, has_older_null = int(seq > 0), older_marker == 0
+    objects = int(seq > 0)
+    has_older_null = older_marker == 0
     if keeps_versions:
         return Difference(change, objects, size, overhead, has_older_null)
     if is_null:

@@ -32,7 +32,8 @@ async def check_quota(reader: Reader, command: BeginCopy) -> None:
     if command.name and reader.few_rows("SELECT 1 FROM buckets WHERE name IN (?, ?)", (name, name + HIDDEN)):
         return
     account, used = await reader.long(partial(_usages, owner=owner, source=source))
-    objects, size = used.objects, used.bytes + used.overhead
+    objects = used.objects
+    size = used.bytes + used.overhead
     is_exact = reader.bucket_document(source, VERSIONING) is None and not used.parts
     if not (is_exact or has_ample_room(account, objects, size)):
         objects, size = await _count(reader, source, has_overhead=account.max_bytes is not None)

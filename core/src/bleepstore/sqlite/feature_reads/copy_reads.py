@@ -117,7 +117,8 @@ class SqliteCopyReads(CopyReads):
 
 def _bucket_copy(row: Sequence[Any]) -> BucketCopy:
     *columns, document, remaining = row
-    bucket, origin = bucket_record(columns), CopyOf(**json.loads(document))
+    bucket = bucket_record(columns)
+    origin = CopyOf(**json.loads(document))
     if bucket.name.startswith(HIDDEN):
         return BucketCopy(bucket, origin, "dropped", 0)
     return BucketCopy(bucket, origin, "ready" if remaining is None else "copying", remaining or 0)

@@ -86,10 +86,14 @@ def objects_at(
     db: sqlite3.Connection, bucket: int, time: int, prefix: str, delimiter: str, after: str, limit: int
 ) -> PastListing:
     """See :meth:`bleepstore.metadata.MetadataEngine.objects_at`."""
-    first, split, mark = prefix.encode(), delimiter.encode(), after.encode()
-    start, end = start_after(first, split, mark, mark + b"\0"), successor(first)
+    first = prefix.encode()
+    split = delimiter.encode()
+    mark = after.encode()
+    start = start_after(first, split, mark, mark + b"\0")
+    end = successor(first)
     entries: list[PastObject | str] = []
-    size, rows_read = SMALL_RANGE if split else RANGE, 0
+    size = SMALL_RANGE if split else RANGE
+    rows_read = 0
     while True:
         values = _values(bucket, time, start, end)
         last = _last_key(db, values, size)
@@ -105,7 +109,8 @@ def objects_at(
                 newest = mark = key
             else:
                 entries.append(rolled.decode())
-                mark, start = rolled, successor(rolled)
+                mark = rolled
+                start = successor(rolled)
         if last is None:
             return PastListing(entries, None)
         rows_read += size
@@ -122,7 +127,8 @@ def objects_at(
 
 def changed_keys(db: sqlite3.Connection, bucket: int, time: int, prefix: str, after: str) -> ChangedKeys:
     """See :meth:`bleepstore.metadata.MetadataEngine.changed_keys`."""
-    first, mark = prefix.encode(), after.encode()
+    first = prefix.encode()
+    mark = after.encode()
     # Read first, so that no version up to it is missed.
     (seq,) = db.execute("SELECT seq FROM state").fetchone()
     values = _values(bucket, time, max(first, mark + b"\0" if mark else b""), successor(first))

@@ -48,11 +48,13 @@ def read_frames(log: int, page_size: int) -> Iterator[Frame]:
     order = _LOG_MAGIC.get(magic, "=")
     before: tuple[int, int] | None = _checksum(header[:24], (0, 0), order)
     if magic not in _LOG_MAGIC or list(before or ()) != stored:
-        salt, before = _salt_of_frames(log, places[:_SALT_FRAMES]), None
+        salt = _salt_of_frames(log, places[:_SALT_FRAMES])
+        before = None
     for at in places:
         frame = read_at(log, at, step).ljust(step, b"\0")
         page, pages, own_salt, first, second = FRAME_HEADER.unpack_from(frame)
-        is_own, data = own_salt == salt and page > 0, frame[:8] + frame[FRAME_HEADER.size :]
+        is_own = own_salt == salt and page > 0
+        data = frame[:8] + frame[FRAME_HEADER.size :]
         is_valid = is_own and before is not None and _checksum(data, before, order) == (first, second)
         yield Frame(at + FRAME_HEADER.size, page if is_own else 0, pages, is_valid)
         before = first, second

@@ -107,7 +107,9 @@ def objects_page(
     db: sqlite3.Connection, bucket: int, prefix: str, delimiter: str, after: str, limit: int
 ) -> Listing[ObjectEntry]:
     """Current objects and common prefixes that sort after ``after``."""
-    first, split, mark = prefix.encode(), delimiter.encode(), after.encode()
+    first = prefix.encode()
+    split = delimiter.encode()
+    mark = after.encode()
     end = successor(first)
     # The next possible key is the same key with a zero byte appended.
     start = start_after(first, split, mark, mark + b"\0")
@@ -115,7 +117,8 @@ def objects_page(
     room = limit + 1
     # The listing does not need the keys below a common prefix. So blocks begin small, and grow while no
     # common prefix is found.
-    size, short_blocks = SMALL_BLOCK if split else room, 0
+    size = SMALL_BLOCK if split else room
+    short_blocks = 0
     while True:
         if short_blocks >= MAX_SHORT_BLOCKS and room > 0:
             mixed, start = _mixed(db, (bucket, end), first, split, start, min(room, MIXED_BLOCK))
@@ -209,7 +212,8 @@ def _block(db: sqlite3.Connection, bucket: int, start: bytes, end: bytes, size: 
         attributes = zip(*others, strict=True)
     else:
         owner, other = usual
-        owners, attributes = [owner] * len(said), [[one] * len(said) for one in other]
+        owners = [owner] * len(said)
+        attributes = [[one] * len(said) for one in other]
     return ObjectColumns([*columns, owners, versions, *attributes])
 
 
@@ -225,7 +229,10 @@ def uploads_page(
     db: sqlite3.Connection, bucket: int, prefix: str, delimiter: str, after: tuple[str, str], limit: int
 ) -> Listing[UploadRecord]:
     """Uploads in progress and common prefixes after (key, upload id)."""
-    first, split, mark, upload = prefix.encode(), delimiter.encode(), after[0].encode(), after[1]
+    first = prefix.encode()
+    split = delimiter.encode()
+    mark = after[0].encode()
+    upload = after[1]
     end = successor(first)
     last = db.execute("SELECT key, created, id FROM uploads WHERE id = ?", (upload,)).fetchone()
 

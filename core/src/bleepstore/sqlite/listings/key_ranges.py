@@ -32,7 +32,8 @@ class KeyRange(NamedTuple):
     @property
     def condition(self) -> str:
         """Its parameters are :attr:`values`."""
-        marks, width = [f"?{number + 1}" for number in range(len(self.values))], len(self.first)
+        marks = [f"?{number + 1}" for number in range(len(self.values))]
+        width = len(self.first)
         return f"({self.columns}) BETWEEN ({', '.join(marks[:width])}) AND ({', '.join(marks[width:])})"
 
     @property
@@ -49,7 +50,9 @@ class KeyRange(NamedTuple):
 
     def keys(self, db: sqlite3.Connection, limit: int) -> list[Key]:
         """The first keys that have a row or a seal."""
-        sealed, types, keys = sealed_tables(db), [*map(type, self.first)], set[Key]()
+        sealed = sealed_tables(db)
+        types = [*map(type, self.first)]
+        keys = set[Key]()
         with any_text(db):
             for table in (*self.tables, *(f"{table}_seals" for table in self.tables if table in sealed)):
                 query = f"SELECT DISTINCT {self.columns} FROM {table} WHERE {self.limited(limit)}"

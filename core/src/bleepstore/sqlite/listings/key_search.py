@@ -67,7 +67,8 @@ async def search_slice_for_words(
     """Search a slice for keys with all words of ``text``. SQLite cannot fold keys that are not ASCII."""
     from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
 
-    words, values = read_words(text), _values(bucket, search, after)
+    words = read_words(text)
+    values = _values(bucket, search, after)
     length = sum(len(piece) for word in words for piece in word.pieces)
     values["slice"] = max(1, SLICE * SHORT_WORDS // max(SHORT_WORDS, length))
     conditions = _conditions(search, last, values)

@@ -58,8 +58,12 @@ def versions_page(
     db: sqlite3.Connection, bucket: int, prefix: str, delimiter: str, after: tuple[str, str], limit: int
 ) -> Listing[VersionEntry]:
     """Versions and common prefixes after (key, version id)."""
-    first, split, mark, version = prefix.encode(), delimiter.encode(), after[0].encode(), after[1]
-    start, end = start_after(first, split, mark, mark if version else mark + b"\0"), successor(first)
+    first = prefix.encode()
+    split = delimiter.encode()
+    mark = after[0].encode()
+    version = after[1]
+    start = start_after(first, split, mark, mark if version else mark + b"\0")
+    end = successor(first)
     seq = _place(db, bucket, mark, version) if version and start == mark else _FIRST
     found: list[VersionEntry | str] = []
     size = _SMALLEST if split else limit + 1
@@ -68,9 +72,11 @@ def versions_page(
             rolled, beyond = roll_up(db, _ROLLED, (bucket, end), first, split, start, limit + 1 - len(found))
             found += rolled
             if beyond != start:
-                start, seq = beyond, _FIRST
+                start = beyond
+                seq = _FIRST
         block = _block(db, (bucket, start, seq, end, size))
-        before, last = len(found), None
+        before = len(found)
+        last = None
         for one in block:
             prefix_of_one = common_prefix(one.key.encode(), first, split)
             if prefix_of_one is None:

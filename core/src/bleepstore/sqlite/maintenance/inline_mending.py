@@ -31,7 +31,8 @@ def intact_inline(database: Path, names: Collection[str]) -> Iterator[tuple[str,
 class InlineMending:
     def __init__(self, services: Services, database: Path) -> None:
         """``database`` belongs to the store, and a server may be using it."""
-        self._services, self._scan = services, Scan(database)
+        self._services = services
+        self._scan = Scan(database)
         self.lacking: set[str] = set()
         self.mended: set[str] = set()
 
@@ -43,13 +44,15 @@ class InlineMending:
 
     async def take_from(self, backup: Path) -> None:
         """Raises sqlite3.Error, MetadataUnavailable, MetadataBusy."""
-        batch, size = dict[str, bytes](), 0
+        batch = dict[str, bytes]()
+        size = 0
         for name, data in intact_inline(backup, sorted(self.lacking)):
             if await self._is_original(name, data):
                 batch[name], size = data, size + len(data) + len(name)
             if size >= BATCH_BYTES:
                 await self._mend(batch)
-                batch, size = {}, 0
+                batch = {}
+                size = 0
         if batch:
             await self._mend(batch)
 

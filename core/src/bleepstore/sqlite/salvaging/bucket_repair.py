@@ -122,7 +122,8 @@ def _owner(rows: Import, bucket: int) -> str:
 
 def _repair_documents(rows: Import, bucket: Row, *, is_remade: bool) -> None:
     """``buckets.documents`` names the documents that a bucket must have, unless its row is remade."""
-    bucket_id, name = bucket["id"], bucket["name"]
+    bucket_id = bucket["id"]
+    name = bucket["name"]
     stored = "SELECT name FROM bucket_documents WHERE bucket_id = ?"
     present = {row["name"] for row in rows.select(stored, bucket_id)}
     saved = "SELECT * FROM older_bucket_documents WHERE bucket_id = ? ORDER BY source DESC"
@@ -188,7 +189,8 @@ def _add_implied(rows: Import, bucket: Row, missing: set[str]) -> None:
 
 def _make_private(rows: Import, bucket: Row) -> None:
     """A lost policy may have denied what ACLs grant, so they are turned off too."""
-    db, of_policy = rows.database, "bucket_documents WHERE bucket_id = ? AND name GLOB 'policy*'"
+    db = rows.database
+    of_policy = "bucket_documents WHERE bucket_id = ? AND name GLOB 'policy*'"
     policy = db.execute(f"SELECT body FROM {of_policy} AND name = ?", (bucket["id"], POLICY)).fetchone()
     db.execute(f"DELETE FROM {of_policy}", (bucket["id"],))
     db.execute("UPDATE buckets SET acl = NULL WHERE id = ?", (bucket["id"],))

@@ -100,7 +100,8 @@ class CheckedRows(TableRows):
         """Whether a row is usable, and matches a seal that no other row has matched."""
         if row is None:
             return False
-        key, value = self.shape.key(row), self._seal(row)
+        key = self.shape.key(row)
+        value = self._seal(row)
         if not self._seals.take(key, value):
             return False
         if not (is_usable := self.shape.is_usable(row)):  # it was damaged before it got its seal

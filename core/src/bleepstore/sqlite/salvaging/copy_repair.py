@@ -85,7 +85,8 @@ def _is_unfinished(rows: Import, bucket: Row) -> bool:
 def _check_state(rows: Import, bucket: Row, *, is_remade: bool) -> None:
     """Mark a hidden bucket as dropped if it is unfinished, and report it if that is unknown."""
     name = bucket["name"]
-    is_fork, is_doubtful = name.endswith(HIDDEN), rows.tables["bucket_copies"].is_in_gap((bucket["id"],))
+    is_fork = name.endswith(HIDDEN)
+    is_doubtful = rows.tables["bucket_copies"].is_in_gap((bucket["id"],))
     if name.startswith(HIDDEN):
         origin = _origin(rows, bucket)
         subject = "a bucket" if origin is None else f"the {origin.kind} {origin.name} of {origin.source}"
@@ -123,7 +124,8 @@ class CopyRepair:
     """The repairs after :func:`hide_copies`. Call the methods in their order, after ``raise_seq``."""
 
     def __init__(self, rows: Import) -> None:
-        self._rows, self._db = rows, rows.database
+        self._rows = rows
+        self._db = rows.database
         self._unchecked = Counter[int]()
         """The versions of each bucket before their data was checked."""
 
@@ -142,7 +144,8 @@ class CopyRepair:
 
     def after_checks(self, recorded: Counter[int]) -> None:
         """Report incomplete snapshots. ``recorded``: the versions that the damaged database has counted."""
-        rows, versions = self._rows, self._versions()
+        rows = self._rows
+        versions = self._versions()
         for bucket in rows.select(_HIDDEN_BUCKETS):
             id = bucket["id"]
             may_have_more = id not in recorded and rows.tables["current"].has_gap_within(id)
@@ -168,7 +171,8 @@ class CopyRepair:
 
     def _add_source(self, snapshot: Row) -> None:
         """If it were missing, an account that creates a bucket with this name would get the snapshot."""
-        rows, (source, _, name) = self._rows, snapshot["name"].partition(HIDDEN)
+        rows = self._rows
+        (source, _, name) = snapshot["name"].partition(HIDDEN)
         while rows.exists("buckets WHERE name = ? AND owner != ?", source, snapshot["owner"]):
             source = f"{source[:40]}-{snapshot['id']}"
         if not snapshot["name"].startswith(source + HIDDEN):
@@ -183,7 +187,9 @@ class CopyRepair:
 
     def _write_documents(self, snapshot: Row) -> None:
         """A snapshot has no settings. Its origin must match its name."""
-        rows, id, (source, _, name) = self._rows, snapshot["id"], snapshot["name"].partition(HIDDEN)
+        rows = self._rows
+        id = snapshot["id"]
+        (source, _, name) = snapshot["name"].partition(HIDDEN)
         stored = _origin(rows, snapshot)
         if stored is None:
             rows.report(Finding(LOST, "if the snapshot had a label, it is lost", snapshot["name"]))

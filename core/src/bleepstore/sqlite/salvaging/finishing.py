@@ -86,7 +86,8 @@ def raise_seq(rows: Import) -> None:
 
 def recorded_counts(rows: Import) -> Counter[int]:
     """The number of versions that the damaged database has recorded for each bucket, if it is readable."""
-    counts, usage = Counter[int](), rows.tables["usage"]
+    counts = Counter[int]()
+    usage = rows.tables["usage"]
     if all(_is_complete(rows.tables[name]) for name in ("current", "history")):  # the counters have no seals
         versions = "SELECT bucket_id FROM current UNION ALL SELECT bucket_id FROM history WHERE NOT marker"
         return Counter(

@@ -22,7 +22,8 @@ class FreePages:
     def __init__(self, file: PageFile) -> None:
         self._file = file
         self._lock_page = _LOCK_BYTE // file.size + 1
-        header, second = file.header(), file.read(2) or b""
+        header = file.header()
+        second = file.read(2) or b""
         self._has_map = second.startswith(bytes((_ROOT, 0, 0, 0, 0))) or (
             header is not None and any(header[52:56]) and any(header[64:68])
         )
@@ -70,7 +71,8 @@ class FreePages:
         """The type of a page in the pointer map; ``None`` if it is unknown."""
         if not self._has_map or number <= (place := self._map_page(number)):
             return None
-        page, at = self._file.read(place), 5 * (number - place - 1)
+        page = self._file.read(place)
+        at = 5 * (number - place - 1)
         if page is None or max(page[::5][:-1]) > _LAST_TYPE:
             return None
         kind, parent = struct.unpack_from(">BI", page, at)
@@ -84,7 +86,8 @@ class FreePages:
 
     def is_free(self, number: int) -> bool | None:
         """Returns ``None`` if it is unknown, or if the list and the map disagree."""
-        entry, is_listed = self._map_entry(number), number in self._listed
+        entry = self._map_entry(number)
+        is_listed = number in self._listed
         if entry is None:
             return is_listed if is_listed or self._is_list_complete else None
         if (entry == _FREE) != is_listed and self._is_list_complete:
@@ -94,7 +97,8 @@ class FreePages:
     @cached_property
     def unknown_pages(self) -> set[int]:
         """Pages in use whose content is not recognized, so that they may have contained any rows."""
-        unknown, overflow = set[int](), set[int]()
+        unknown = set[int]()
+        overflow = set[int]()
         for number in range(1, self._file.count + 1):
             if self.is_reserved(number) or self.is_free(number):
                 continue

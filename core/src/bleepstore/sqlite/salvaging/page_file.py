@@ -33,7 +33,8 @@ class PageFile:
         """The position of each page in the log. ``None``: its newest frame is damaged."""
         self._committed = 0
         """The number of pages after the last commit in the log."""
-        self._file, self._log = _open(path), _open(path.with_name(f"{path.name}-wal"))
+        self._file = _open(path)
+        self._log = _open(path.with_name(f"{path.name}-wal"))
         length = 0 if self._file is None else os.fstat(self._file).st_size
         self.size = _page_size(read_at(self._file, 0, 100), length)
         if self._log is not None and self._fits_log(path):

@@ -113,7 +113,8 @@ class PageTrees:
 
     def _roots(self) -> dict[str, int]:
         """The first page of each table, by name."""
-        roots, tree = {}, self.trees[SCHEMA.name]
+        roots = {}
+        tree = self.trees[SCHEMA.name]
         for index, piece in enumerate(tree.pieces):
             page = tree_page(self.file, piece.page) if piece.cell is None else None
             for cell in page.cells if page is not None else ():
@@ -135,7 +136,8 @@ class PageTrees:
             and not page.cells
             and page.has_rowids != bool(shape.key_columns)
         ):
-            tree.last, tree.is_reached = START, True
+            tree.last = START
+            tree.is_reached = True
         elif root is not None:
             tree.is_reached = True
             tree.pieces, tree.last = self._subtree(tree, root, START)

@@ -59,7 +59,8 @@ class TableRows:
 
     def rows(self) -> Iterator[Row]:
         """The rows that are certainly in use. Only rows that fit their seals may be out of order."""
-        last, is_open = FIRST, False
+        last = FIRST
+        is_open = False
         for entry, is_in_order in self._ordered():
             if entry is None:
                 is_open = True
@@ -67,7 +68,8 @@ class TableRows:
             if is_in_order:
                 if is_open:
                     self._add_gap(last, entry.key)
-                last, is_open = entry.key, False
+                last = entry.key
+                is_open = False
             yield entry.row
         if is_open:
             self._add_gap(last, LAST)
@@ -130,13 +132,15 @@ class TableRows:
         If two entries are in the wrong order, an entry is misplaced if the order is right without it. Often
         this is true for both.
         """
-        last, is_next_suspect = FIRST, False
+        last = FIRST
+        is_next_suspect = False
         window: deque[Entry | None] = deque()
         for newest in chain(self._stored(), (None, None)):
             window.append(newest)
             if len(window) < 3:
                 continue
-            entry, (following, third) = window.popleft(), window
+            entry = window.popleft()
+            (following, third) = window
             if entry is None:
                 yield None, False
                 continue

@@ -222,7 +222,8 @@ class Import:
 
     def about(self, row: Mapping[str, Any], kind: str, text: str) -> None:
         """Report a finding about the version, upload or annotation of a row."""
-        bucket, key = self.bucket_name(row["bucket_id"]), row["key"].decode()
+        bucket = self.bucket_name(row["bucket_id"])
+        key = row["key"].decode()
         self.report(Finding(kind, text, bucket, key, row.get("version")))
 
     def report_gaps(self) -> None:

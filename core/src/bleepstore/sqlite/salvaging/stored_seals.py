@@ -40,9 +40,11 @@ class StoredSeals(TableRows):
 
     def __init__(self, trees: PageTrees, shape: Shape, database: sqlite3.Connection, name: str) -> None:
         super().__init__(trees, f"{shape.name}_seals")
-        self._db, self._table = database, f"work.{name}"
+        self._db = database
+        self._table = f"work.{name}"
         names = [f"k{number}" for number in range(len(shape.key_columns) or 1)]
-        self._of_key, self._width = " AND ".join(f"{name} = ?" for name in names), len(names)
+        self._of_key = " AND ".join(f"{name} = ?" for name in names)
+        self._width = len(names)
         columns = f"{', '.join(names)}, seal"
         database.execute(
             f"CREATE TABLE {self._table} ({columns}, is_doubtful, PRIMARY KEY ({columns})) WITHOUT ROWID"
@@ -58,7 +60,9 @@ class StoredSeals(TableRows):
         self.gaps.sort(key=attrgetter("after"))
 
     def _read(self, *, all_doubtful: bool) -> Iterator[Key]:
-        tree, last, is_open = self._tree, FIRST, False
+        tree = self._tree
+        last = FIRST
+        is_open = False
         has_holes = bool(tree.unplaced) or not tree.is_reached  # otherwise pieces are only out of order
         for piece in tree.unplaced:
             yield from ((*key, value, True) for key, value in self._of_piece(piece)[0])
@@ -70,7 +74,8 @@ class StoredSeals(TableRows):
                 yield (*key, value, is_doubtful)
                 if not is_doubtful:
                     self.gaps += [Gap(last, key)] if is_open else []
-                    last, is_open = key, False
+                    last = key
+                    is_open = False
         if is_open or all_doubtful or (has_holes and tree.is_open(len(tree.pieces))):
             self.gaps.append(Gap(last, LAST))
 

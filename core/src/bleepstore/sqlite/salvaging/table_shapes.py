@@ -148,7 +148,8 @@ def table_shapes() -> Mapping[str, Shape]:
 
 
 def _shape(database: sqlite3.Connection, table: str, *, has_rowids: bool) -> Shape:
-    columns, keys = [], {}
+    columns = []
+    keys = {}
     for _, name, kind, required, default, place in database.execute(f"PRAGMA table_info({table})").fetchall():
         (value,) = database.execute(f"SELECT {default or 'NULL'}").fetchone()
         columns.append(Column(name, kind, bool(required or place), value))
@@ -169,7 +170,8 @@ def _check_attributes(text: str) -> None:
 
 
 def _is_document(row: Row) -> bool:
-    name, body = row["name"], row["body"]
+    name = row["name"]
+    body = row["body"]
     if name == VERSIONING:
         return body in (b"Enabled", b"Suspended")
     if name == OBJECT_LOCK:

@@ -12,7 +12,10 @@ from typing import Any, NamedTuple
 
 from bleepstore.sqlite.salvaging.page_file import PageFile
 
-INDEX_INTERIOR, TABLE_INTERIOR, INDEX_LEAF, TABLE_LEAF = 2, 5, 10, 13
+INDEX_INTERIOR = 2
+TABLE_INTERIOR = 5
+INDEX_LEAF = 10
+TABLE_LEAF = 13
 _INTEGER_BYTES = {1: 1, 2: 2, 3: 3, 4: 4, 5: 6, 6: 8}
 _CONSTANTS = {0: None, 8: 0, 9: 1}
 
@@ -33,7 +36,9 @@ class TreePage:
     """A page of a b-tree. Create it with :func:`tree_page`."""
 
     def __init__(self, file: PageFile, number: int, data: bytes) -> None:
-        self._file, self._data, self.number = file, data, number
+        self._file = file
+        self._data = data
+        self.number = number
         self._start = 100 if number == 1 else 0
         self._kind = data[self._start]
         self.is_leaf = self._kind in (INDEX_LEAF, TABLE_LEAF)
@@ -49,7 +54,8 @@ class TreePage:
 
     def _read_cells(self) -> list[Cell | None]:
         """The sizes of the cells must add up to the used space. This also corrects a damaged count."""
-        count, content = self._number_at(self._start + 3), self._number_at(self._start + 5) or 65536
+        count = self._number_at(self._start + 3)
+        content = self._number_at(self._start + 5) or 65536
         used = self._used_bytes(content)
         room = (len(self._data) - self._pointers) // 2
         cells = [self._cell(index) for index in range(min(count, room))]
@@ -106,7 +112,9 @@ class TreePage:
 
     def overflow_pages(self, cell: Cell) -> Iterator[tuple[int, bytes]]:
         """Number and content of the pages with the rest of a payload, as far as they can be read."""
-        number, left, seen = cell.overflow, cell.payload_size - len(cell.local), set[int]()
+        number = cell.overflow
+        left = cell.payload_size - len(cell.local)
+        seen = set[int]()
         while left > 0 and number not in seen and (page := self._file.read(number)) is not None:
             seen.add(number)
             yield number, page[4 : 4 + left]

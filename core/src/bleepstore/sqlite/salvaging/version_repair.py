@@ -39,11 +39,13 @@ class OlderVersions:
 
     def __init__(self, rows: Import, was_removed: Callable[[str], bool]) -> None:
         """``was_removed`` returns whether the server has removed the file of a blob."""
-        self._rows, self._was_removed = rows, was_removed
+        self._rows = rows
+        self._was_removed = was_removed
         self._has_copies = rows.has_copies()
 
     def add(self, backup: PageTrees | None) -> None:
-        rows, db = self._rows, self._rows.database
+        rows = self._rows
+        db = self._rows.database
         for table in ("segments", "parts"):
             for row in rows.older(table):
                 rows.add(table, row)
@@ -83,7 +85,8 @@ class OlderVersions:
 
         In a store with snapshots or forks, it identifies a version only in its bucket.
         """
-        rows, key = self._rows, (row["bucket_id"], row["key"])
+        rows = self._rows
+        key = (row["bucket_id"], row["key"])
         identity = row["bucket_id"] if self._has_copies else 0, row["seq"]
         if rows.exists("taken WHERE scope = ? AND seq = ?", *identity):
             return
@@ -134,7 +137,8 @@ class OlderVersions:
 
     def _add_inline(self, backup: PageTrees) -> None:
         """Take missing and damaged data from the backup. The data of a name never changes."""
-        rows, db = self._rows, self._rows.database
+        rows = self._rows
+        db = self._rows.database
         db.execute("CREATE TABLE work.wanted (blob TEXT PRIMARY KEY)")
         for table in BLOB_USERS:
             condition = "1" if table == "annotations" else "inline"

@@ -57,7 +57,8 @@ class Announced:
                 if self._unsaved:
                     entries = dict(self.entries)
                     await self._write(json.dumps(entries).encode() if entries else None)
-                    self._stored, self._unsaved = entries, {}
+                    self._stored = entries
+                    self._unsaved = {}
         except _FAULTS as fault:
             log.debug("the announced problems cannot be read or stored now: %r", fault)
 
@@ -66,7 +67,8 @@ class Announced:
             document = await self._services.metadata.iam_document(DOCUMENT)
             body, seq = (b"{}", 0) if document is None else (document.body, document.seq)
             if seq != self._seq:
-                self._stored, self._seq = _decode(body), seq
+                self._stored = _decode(body)
+                self._seq = seq
         elif self._seq is None:
             self._seq = 0
             if self._path is not None:
@@ -76,7 +78,8 @@ class Announced:
     async def _write(self, body: bytes | None) -> None:
         services = self._services
         if self._is_shared:
-            documents, unchanged = {DOCUMENT: body}, {DOCUMENT: self._seq or 0}
+            documents = {DOCUMENT: body}
+            unchanged = {DOCUMENT: self._seq or 0}
             await services.metadata.apply(
                 PutIamDocuments(**services.stamp(), documents=documents, unchanged=unchanged)
             )

@@ -58,7 +58,8 @@ def _changes(nodes: Sequence[NodeStatus], announced: Mapping[str, Entry]) -> lis
     changes = []
     for id, by_node in reports.items():
         problem = min(by_node.values(), key=lambda one: (one.severity, one.since))
-        entry, before = Entry(problem.severity, tuple(sorted(by_node))), announced.get(id)
+        entry = Entry(problem.severity, tuple(sorted(by_node)))
+        before = announced.get(id)
         if before is None:
             changes.append(Change(id, "began", entry, problem))
         elif entry.severity < before.severity or len(entry.nodes) > len(before.nodes):

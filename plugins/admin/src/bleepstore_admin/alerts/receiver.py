@@ -64,7 +64,8 @@ class Receiver:
         return Fault(f"HTTP {status} {responses.get(status, '')}".rstrip() + hint, status in (400, 413))
 
     async def _send(self, request: Request) -> tuple[int, str]:
-        parts, settings = self._parts, self._settings
+        parts = self._parts
+        settings = self._settings
         if parts.scheme == "https" and self._tls is None:
             self._tls = await asyncio.to_thread(ssl.create_default_context, cafile=settings.ca_file)
         origin = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
@@ -76,7 +77,8 @@ class Receiver:
             await transport.aclose()
 
     def _request(self, message: Message | None) -> Request:
-        parts, headers = self._parts, {"user-agent": f"BleepStore/{__version__}"}
+        parts = self._parts
+        headers = {"user-agent": f"BleepStore/{__version__}"}
         target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
         if parts.username is not None:
             pair = f"{unquote(parts.username)}:{unquote(parts.password or '')}"

@@ -36,7 +36,8 @@ TAKEOVER = 30.0
 and has stored what it has sent."""
 MAX_WAITING = 500
 """Changes that wait for the receiver. Further ones are sent later, if they still apply."""
-ALERTS_FAILING, HEARTBEAT_FAILING = "alerts-failing", "heartbeat-failing"
+ALERTS_FAILING = "alerts-failing"
+HEARTBEAT_FAILING = "heartbeat-failing"
 FAILURES = {
     ALERTS_FAILING: ("url", "Problems are not sent"),
     HEARTBEAT_FAILING: ("heartbeat_url", "The heartbeat does not arrive"),
@@ -58,7 +59,8 @@ class Sender:
     """Each process has one, for TestAlerts. Its tasks run in the process with the writer role."""
 
     def __init__(self, services: Services, settings: AlertSettings) -> None:
-        self._services, self._settings = services, settings
+        self._services = services
+        self._settings = settings
         self._store = settings.name or socket.gethostname()
         urls = {"url": settings.url, "heartbeat_url": settings.heartbeat_url}
         self._receivers = {name: Receiver(url, settings) for name, url in urls.items() if url}
@@ -89,13 +91,17 @@ class Sender:
         return fault
 
     async def _send_changes(self, services: Services) -> None:
-        announced, finder = Announced(services), ChangeFinder(self._settings.delay / 1000)
+        announced = Announced(services)
+        finder = ChangeFinder(self._settings.delay / 1000)
         waiting: dict[str, Change] = {}  # a problem stays here if it ends while the receiver is down
-        backoff, next_attempt, sends_from = Backoff(*RETRY_DELAYS), 0.0, inf
+        backoff = Backoff(*RETRY_DELAYS)
+        next_attempt = 0.0
+        sends_from = inf
         limits = FULL_SIZE
         while True:
             await announced.sync()
-            nodes, now = services.shared[ProblemMonitor].last(), monotonic()
+            nodes = services.shared[ProblemMonitor].last()
+            now = monotonic()
             due = finder.due(nodes, announced.entries, now) if nodes[0].alerts else []
             takeover = TAKEOVER if services.metadata.replicated else 0
             sends_from = min(sends_from, now + takeover) if _is_sender(nodes, "url") else inf
@@ -120,15 +126,18 @@ class Sender:
                 else:
                     if fault.may_be_too_long:  # its length is not the cause, and it must not block the others
                         refused = message.changes[0].id
-                        waiting[refused], limits = waiting.pop(refused), FULL_SIZE
+                        waiting[refused] = waiting.pop(refused)
+                        limits = FULL_SIZE
                     next_attempt = monotonic() + backoff.next_delay()
             await asyncio.sleep(POLL_INTERVAL)
 
     async def _send_heartbeats(self, services: Services) -> None:
         interval = self._settings.heartbeat_interval / 1000
-        backoff, next_call = Backoff(RETRY_DELAYS[0], min(interval, RETRY_DELAYS[1])), 0.0
+        backoff = Backoff(RETRY_DELAYS[0], min(interval, RETRY_DELAYS[1]))
+        next_call = 0.0
         while True:
-            nodes, now = services.shared[ProblemMonitor].last(), monotonic()
+            nodes = services.shared[ProblemMonitor].last()
+            now = monotonic()
             is_well = all(one.kind == HEARTBEAT_FAILING for node in nodes for one in node.problems)
             if not _is_sender(nodes, "heartbeat_url"):
                 self._note_result(HEARTBEAT_FAILING, None)
@@ -141,7 +150,8 @@ class Sender:
             await asyncio.sleep(POLL_INTERVAL)
 
     def _note_result(self, kind: str, fault: Fault | None) -> None:
-        work, (name, consequence) = FailingWork.of(self._services), FAILURES[kind]
+        work = FailingWork.of(self._services)
+        (name, consequence) = FAILURES[kind]
         if fault is None:
             self._failing.discard(kind)
             work.mended(kind, "")

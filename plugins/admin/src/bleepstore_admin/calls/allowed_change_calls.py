@@ -138,7 +138,8 @@ async def _may_change(call: Call, change: Permission, bucket: BucketRecord, pref
 
 async def list_iam_rights(call: Call) -> Json:
     """ListIamRights: for the user, group or policy ``resource``, or else for any. No record is read."""
-    identity, resource = call.identity, call.query.get("resource") or None
+    identity = call.identity
+    resource = call.query.get("resource") or None
     if len(resource or "") > MAX_ARN:
         raise AdminError("InvalidArgument", f"resource can have at most {MAX_ARN} characters.")
     if identity.account is None or not identity.account.is_administrator or identity.is_restricted:
@@ -150,7 +151,8 @@ async def list_iam_rights(call: Call) -> Json:
     )
 
     await next_turn()
-    changes, dialect = in_turns(IAM_CHANGES), call.exchange.services.dialect
+    changes = in_turns(IAM_CHANGES)
+    dialect = call.exchange.services.dialect
     return {"actions": [one async for one in changes if is_possible(identity, one, resource, dialect)]}
 
 

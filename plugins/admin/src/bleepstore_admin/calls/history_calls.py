@@ -16,7 +16,8 @@ SPANS = {"hour": (1, 60), "day": (15, 96)}
 
 async def get_request_history(call: Call) -> Json:
     """GetRequestHistory: in a cluster, of the node that gets the request."""
-    services, span = call.services, SPANS.get(call.query.get("span", "hour"))
+    services = call.services
+    span = SPANS.get(call.query.get("span", "hour"))
     if span is None:
         raise AdminError("InvalidArgument", f"span must be {' or '.join(SPANS)}.")
     counters = services.shared.get(RequestCounters)

@@ -32,7 +32,9 @@ async def check_move_quota(call: Call) -> Json:
     """CheckMoveQuota: what a move or copy of ``keys`` from ``source`` adds to the quotas of the bucket."""
     from bleepstore_admin.calls.move_growth import MoveGrowth
 
-    pairs, is_copy, existing = _pairs(call, "keys"), call.content["copy"], call.content["existing"]
+    pairs = _pairs(call, "keys")
+    is_copy = call.content["copy"]
+    existing = call.content["existing"]
     if not isinstance(is_copy, bool) or existing not in EXISTING:
         raise AdminError("InvalidArgument", "copy must be true or false, and existing skip, keep or replace.")
     source, target = await _other_bucket(call, "source"), await call.bucket()
@@ -49,7 +51,8 @@ async def check_move_rights(call: Call) -> Json:
     """CheckMoveRights: who loses or gains access if ``folders`` of the bucket move to ``destination``."""
     from bleepstore.auth.policies.moved_rights import changed_rights
 
-    pairs, prefix = _pairs(call, "folders"), call.query.get("prefix", "")
+    pairs = _pairs(call, "folders")
+    prefix = call.query.get("prefix", "")
     if not all(old.startswith(prefix) for old, _ in pairs):
         raise AdminError("InvalidArgument", "All folders must begin with prefix.")
     source, target = await call.bucket(), await _other_bucket(call, "destination")
@@ -75,7 +78,8 @@ async def check_move_rights(call: Call) -> Json:
 
 async def check_move_files(call: Call) -> Json:
     """CheckMoveFiles: whether the objects are files, and which of ``keys`` would expire if moved."""
-    pairs, objects = _pairs(call, "keys"), call.services.objects
+    pairs = _pairs(call, "keys")
+    objects = call.services.objects
     reply = {"serves_folder": objects.is_watched, "renames": objects.renames}
     if not pairs or not objects.is_watched:
         return {**reply, "expirations": []}
@@ -87,7 +91,8 @@ async def check_move_files(call: Call) -> Json:
 
 async def remove_empty_folders(call: Call) -> Json:
     """RemoveEmptyFolders: in a served folder, after ``prefix`` was moved to ``to`` in ``destination``."""
-    old, new = call.query.get("prefix", ""), call.content["to"]
+    old = call.query.get("prefix", "")
+    new = call.content["to"]
     if not (_is_name(old) and old.endswith("/") and _is_name(new) and new[-1:] in ("", "/")):
         raise AdminError("InvalidArgument", "prefix and to must end with a slash. Only to can be empty.")
     source, target = await call.bucket(), await _other_bucket(call, "destination")

@@ -30,7 +30,9 @@ async def expirations(
     rules = (
         Rules(()) if stored is None else await read_rules_in_turns(stored, services.settings.lifecycle.day)
     )
-    prefixes, now, entries = tuple(rules.prefixes), services.clock(), []
+    prefixes = tuple(rules.prefixes)
+    now = services.clock()
+    entries = []
     is_rename = source.id == target.id and services.objects.renames
     async for pair in in_turns(pairs):
         old, new = (stored_key(services.dialect, key) for key in pair)
@@ -49,7 +51,8 @@ async def expirations(
 
 async def _current_record(call: Call, bucket: BucketRecord, key: str) -> ObjectRecord | None:
     """As HeadObject does, this finds a file that another program has changed since the last scan."""
-    metadata, objects = call.services.metadata, cast("FolderObjects", call.services.objects)
+    metadata = call.services.metadata
+    objects = cast("FolderObjects", call.services.objects)
     _, record = await metadata.object(bucket.name, key)
     if await call.may(READ_OBJECT, bucket, key) and await objects.refresh(bucket, key, record):
         _, record = await metadata.object(bucket.name, key)

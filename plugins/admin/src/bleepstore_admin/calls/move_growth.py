@@ -49,8 +49,12 @@ class MoveGrowth:
     def __init__(
         self, x: Exchange, source: BucketRecord, target: BucketRecord, *, is_copy: bool, existing: str
     ) -> None:
-        self._x, self._metadata = x, x.services.metadata
-        self._source, self._target, self._is_copy, self._existing = source, target, is_copy, existing
+        self._x = x
+        self._metadata = x.services.metadata
+        self._source = source
+        self._target = target
+        self._is_copy = is_copy
+        self._existing = existing
         self._is_rename = source.id == target.id and not is_copy and x.services.gateway is None
         self._versioning: dict[int, bytes | None] = {}
         self._usages: list[Usage] = []
@@ -102,7 +106,8 @@ class MoveGrowth:
     def _count(self, used: Usage, record: ObjectRecord, metadata: int, replaced: ObjectRecord | None) -> None:
         quota = self.quotas[used.bucket]
         has_overhead = bool(used.overhead or not used.objects)  # stores of early releases do not count it
-        objects, size = 1, record.size + metadata * has_overhead
+        objects = 1
+        size = record.size + metadata * has_overhead
         if replaced is not None:
             objects, size = (
                 0,
@@ -138,7 +143,9 @@ async def may_move(
     x: Exchange, source: BucketRecord, target: BucketRecord, record: ObjectRecord, new: str, *, is_copy: bool
 ) -> bool:
     """Whether the caller may copy an object to the key ``new``, and for a move also delete it."""
-    copy, identity, old = implied_request(x, "CopyObject"), x.identity, record.key
+    copy = implied_request(x, "CopyObject")
+    identity = x.identity
+    old = record.key
     facts = upload_facts(record.properties.attributes, record.properties.tags)
     facts[COPY_SOURCE] = f"{source.name}/{old}"
     accesses = [

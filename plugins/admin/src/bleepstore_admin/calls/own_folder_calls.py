@@ -40,13 +40,16 @@ OF_SERVICE = tuple(
 
 async def list_own_folders(call: Call) -> Json:
     """ListOwnFolders: ``bucket`` selects one bucket, and ``prefix`` a folder in it for ``parents``."""
-    identity, only, prefix = call.identity, call.query.get("bucket"), call.query.get("prefix")
+    identity = call.identity
+    only = call.query.get("bucket")
+    prefix = call.query.get("prefix")
     if prefix is not None and (only is None or len(prefix.encode()) > MAX_KEY_BYTES):
         raise AdminError("InvalidArgument", f"prefix needs bucket, and can have {MAX_KEY_BYTES} bytes.")
     await next_turn()  # policies can be long, and other requests must not wait
     named, is_complete = await _named(call, only)
     checked = await _with_patterns(named, only)
-    folders, patterns = list[Json](), list[Json]()
+    folders = list[Json]()
+    patterns = list[Json]()
     async for folder in in_turns(sorted(checked[:MAX_FOLDERS])):
         if not folder.is_pattern:
             await _add_folder(call, folder, folders)
@@ -138,7 +141,8 @@ async def _actions_by_policies(call: Call, pattern: NamedFolder) -> list[str]:
         access = Access(identity=call.identity, permission=permission, exchange=call.exchange)
         resource = f"{ARN}{pattern.bucket}/{pattern.prefix}"
         if permission is LIST_BUCKET:
-            access.facts, resource = _listing(pattern.prefix), ARN + pattern.bucket
+            access.facts = _listing(pattern.prefix)
+            resource = ARN + pattern.bucket
         if await decide_by_policies(access, resource) is Decision.ALLOW:
             actions.append(permission.action)
     return actions

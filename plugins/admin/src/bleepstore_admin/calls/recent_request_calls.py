@@ -66,7 +66,9 @@ async def list_requests(call: Call) -> Json:
     If ``after`` is empty, the reply has all recorded requests. If it is missing, the reply has only new ones.
     The call waits for the first one, at most ``wait`` seconds.
     """
-    processes, clock, query = call.services.shared[Processes], call.services.clock, call.query
+    processes = call.services.shared[Processes]
+    clock = call.services.clock
+    query = call.query
     wait = call.number("wait", 0, minimum=0, maximum=MAX_WAIT)
     limit = call.number("limit", 0, maximum=MAX_LIMIT)
     errors = call.number("errors", 0, minimum=0, maximum=1)
@@ -78,7 +80,8 @@ async def list_requests(call: Call) -> Json:
         raise AdminError("AccessDenied", f"The details of requests need the action {TRACE}.")
     since = _read(query["after"]) if "after" in query else processes.position()
     end = clock() + 1000 * wait
-    requests, missed = list[Json](), False
+    requests = list[Json]()
+    missed = False
     while True:
         processes.watch(clock() + WATCH)
         until = processes.position()
@@ -139,7 +142,8 @@ def _requests(
 ) -> tuple[list[Json], bool]:
     """The recorded requests in order of time, and whether some are missing."""
     lines, missed = processes.recorded(since, until)
-    causes, requests = processes.by_request(CAUSES), []
+    causes = processes.by_request(CAUSES)
+    requests = []
     for line in lines:
         try:
             request = {"console": False, "session": None, **json.loads(line)}

@@ -52,7 +52,8 @@ async def _search(call: Call, order: SearchOrder) -> Json:
     )
     if scans := Scans.of(call.services.shared):
         await scans.require_complete(bucket)
-    metadata, after = call.services.metadata, call.query.get("after", "")
+    metadata = call.services.metadata
+    after = call.query.get("after", "")
     if words:
         found = await metadata.search_words(bucket.id, search, words, after=after)
     else:

@@ -26,7 +26,8 @@ log = logging.getLogger("bleepstore.admin")
 
 async def get_server(call: Call) -> Json:
     """GetServer: in a cluster, the node that gets the request."""
-    settings, started = call.services.settings, call.services.shared[Processes].started
+    settings = call.services.settings
+    started = call.services.shared[Processes].started
     storage, disks = await asyncio.gather(_measures(call.services.storage), _disks(call.services))
     folder = served_folder(call.services)
     return {
@@ -62,7 +63,8 @@ async def get_server(call: Call) -> Json:
 
 async def _encryption(services: Services) -> Json | None:
     """Where the root key is, and whether it protects the data keys; ``None`` in a gateway."""
-    keyring, settings = services.objects.keyring, services.settings.encryption
+    keyring = services.objects.keyring
+    settings = services.settings.encryption
     if keyring is None:
         return None
     root_key = "file" if settings.root_key_file else "setting" if settings.root_key else None

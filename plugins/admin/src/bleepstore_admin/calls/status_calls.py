@@ -39,7 +39,8 @@ async def get_status(call: Call) -> Json:
 
 async def acknowledge_losses(call: Call) -> Json:
     """AcknowledgeLosses: on all nodes that answer."""
-    name, problems = call.content["name"], call.services.problems
+    name = call.content["name"]
+    problems = call.services.problems
     if not isinstance(name, str) or not name:
         raise AdminError("InvalidArgument", "name must be the id or the kind of a problem, or all.")
     ids = set(problems.acknowledge(name))
@@ -100,13 +101,15 @@ async def _size(call: Call) -> tuple[int, int] | tuple[None, None]:
 
 async def _folder(call: Call) -> Json:
     """The members ``folder`` and ``not_served``, if the store serves a folder."""
-    backend, scans = served_folder(call.services), Scans.of(call.services.shared)
+    backend = served_folder(call.services)
+    scans = Scans.of(call.services.shared)
     if backend is None or scans is None:
         return {}
     from bleepstore.monitoring.printed_commands import PrintedCommands
     from bleepstore.monitoring.served_as_root import root_warning
 
-    measures, remedy = {}, dict[str, str]()
+    measures = {}
+    remedy = dict[str, str]()
     count, examples = scans.unserved()
     with contextlib.suppress(StorageFault, MetadataBusy, MetadataUnavailable, TimeoutError):  # see problems
         async with asyncio.timeout(FOLDER_TIMEOUT):

@@ -31,7 +31,8 @@ async def list_uploads(call: Call) -> Json:
 
 async def abort_upload(call: Call) -> Json:
     """AbortUpload: remove the upload and its parts. Returns its description."""
-    services, key = call.services, stored_key(call.services.dialect, call.query.get("key", ""))
+    services = call.services
+    key = stored_key(call.services.dialect, call.query.get("key", ""))
     bucket, upload = await services.metadata.upload(call.path["bucket"], key, call.path["upload"])
     if bucket is None:
         raise AdminError("NoSuchBucket")

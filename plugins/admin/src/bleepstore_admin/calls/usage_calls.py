@@ -25,7 +25,8 @@ QUOTA = ("max_bytes", "max_objects")
 
 async def list_buckets(call: Call) -> Json:
     """ListBuckets: the buckets of all accounts, by name."""
-    metadata, limit = call.services.metadata, call.number("limit", PAGE, maximum=PAGE)
+    metadata = call.services.metadata
+    limit = call.number("limit", PAGE, maximum=PAGE)
     page = await metadata.all_buckets(after=call.query.get("after", ""), limit=limit)
     buckets = [bucket for bucket in page.entries if isinstance(bucket, BucketRecord)]
     used, snapshots = (

@@ -51,7 +51,8 @@ def run(options: Namespace) -> int:
                 raise _unknown(options.who) from refusal
             raise
     allowed = text(result, ".//{*}EvalDecision") == "allowed"
-    rule, description = text(result, ".//{*}SourcePolicyId"), text(result, "{*}Caller")
+    rule = text(result, ".//{*}SourcePolicyId")
+    description = text(result, "{*}Caller")
     print_outcome(
         {"allowed": allowed, "rule": rule, "caller": description or None},
         f"{'allowed' if allowed else 'denied'}: {rule}",

@@ -78,7 +78,8 @@ def _matching(server: BlockingClient, options: Namespace) -> Iterator[Json]:
 
 def _sorted(server: BlockingClient, options: Namespace) -> Iterator[Json]:
     """The newest or the biggest objects of all pages. Each page has those of one part of the keys."""
-    limit, measure = options.limit or SORTED, itemgetter(MEASURES[options.by])
+    limit = options.limit or SORTED
+    measure = itemgetter(MEASURES[options.by])
     query = {"by": options.by, **_text(options), "prefix": options.prefix, "limit": limit}
     best = list[Json]()
     for found in server.pages("objects", "buckets", options.bucket, "sorted", **query):

@@ -90,13 +90,15 @@ async def _require_bleepstore(client: Client) -> None:
 
 def _names(options: Namespace) -> tuple[str, str, str]:
     """The bucket, and the old and the new key or prefix. Raises CommandFailed."""
-    (bucket, old), (other, new) = options.source, options.destination
+    (bucket, old) = options.source
+    (other, new) = options.destination
     if bucket != other:
         raise CommandFailed(
             "objects can only be renamed within a bucket: use `aws s3 mv` for two buckets. It copies, so "
             "the files of a served folder lose their date, mode and owner: move those on the server's machine"
         )
-    old_is_prefix, new_is_prefix = old[-1:] in ("", "/"), new[-1:] in ("", "/")
+    old_is_prefix = old[-1:] in ("", "/")
+    new_is_prefix = new[-1:] in ("", "/")
     if old_is_prefix and not new_is_prefix:
         new += "/"
     elif new_is_prefix and not old_is_prefix:

@@ -40,8 +40,12 @@ class Renamer:
     def __init__(
         self, client: Client, bucket: str, old: str, new: str, *, overwrite: bool, dry_run: bool
     ) -> None:
-        self._client, self._bucket, self._old, self._new = client, bucket, old, new
-        self._overwrite, self._dry_run = overwrite, dry_run
+        self._client = client
+        self._bucket = bucket
+        self._old = old
+        self._new = new
+        self._overwrite = overwrite
+        self._dry_run = dry_run
         self.is_prefix = old[-1:] in ("", "/")
         self.renamed = self.failed = 0
         self._serves_folder = False
@@ -54,7 +58,9 @@ class Renamer:
         """Set ``refusal``, or return warnings about rights. Raises ClientError."""
         if not self.is_prefix:
             return []
-        client, bucket, existing = self._client, self._bucket, "replace" if self._overwrite else "skip"
+        client = self._client
+        bucket = self._bucket
+        existing = "replace" if self._overwrite else "skip"
         quota = await check_quota(client, bucket, bucket, self._new, self._pairs(), existing=existing)
         if quota.refusal:
             self.refusal = f"QuotaExceeded: {quota.refusal}"
@@ -71,7 +77,8 @@ class Renamer:
 
     async def remove_empty_folders(self) -> list[str]:
         """Call it after the last page. Returns sentences about the names that stay in a served folder."""
-        client, bucket = self._client, self._bucket
+        client = self._client
+        bucket = self._bucket
         sentences = [
             await remove_empty_folders(client, bucket, old, bucket, self._new + old.removeprefix(self._old))
             for old in sorted(self._emptied - {""})
@@ -96,7 +103,8 @@ class Renamer:
     async def rename_page(self, after: str) -> tuple[list[Outcome], str | None]:
         """The outcomes, and ``after`` of the next page or ``None``. Raises ClientError."""
         objects, following = await self._list(after)
-        waiting, outcomes = iter(objects), list[Outcome]()
+        waiting = iter(objects)
+        outcomes = list[Outcome]()
 
         async def work() -> None:
             for source in waiting:

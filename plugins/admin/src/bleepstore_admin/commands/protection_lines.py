@@ -60,7 +60,8 @@ def ago(text: str | None) -> str:
 
 def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
     """The backups that the server makes. The list of problems has failures and findings in full."""
-    every, pause = format_duration(target["every_seconds"]), format_duration(target["pause_seconds"])
+    every = format_duration(target["every_seconds"])
+    pause = format_duration(target["pause_seconds"])
     longer = "" if every == pause else f", not {every}: a copy of the database takes long"
     at = f" at {target['at']} (the server's time)" if target.get("at") else ""
     yield "backup target", f"{target['url']}, every {pause}{at}{longer}"

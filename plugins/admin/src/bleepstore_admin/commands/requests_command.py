@@ -77,7 +77,9 @@ def run(options: Namespace) -> int:
 
 def _follow(server: BlockingClient, options: Namespace, page: Json) -> None:
     """Print the requests after a page until the output is closed. Raises CommandFailed."""
-    after, is_connected, backoff = page["after"], True, Backoff(*RETRY_DELAYS)
+    after = page["after"]
+    is_connected = True
+    backoff = Backoff(*RETRY_DELAYS)
     seen = deque((request["id"] for request in page["requests"]), REMEMBERED)
     while not is_output_closed():
         try:
@@ -99,7 +101,8 @@ def _follow(server: BlockingClient, options: Namespace, page: Json) -> None:
             requests = [request for request in requests if request["id"] not in known]
         elif page["missed"]:
             print_error("some requests are missing: there were more than the server keeps")
-        after, is_connected = page["after"], True
+        after = page["after"]
+        is_connected = True
         backoff.reset()
         seen.extend(request["id"] for request in requests)
         _print(requests, options)

@@ -18,7 +18,8 @@ def run(options: Namespace) -> int:
 
 
 def _show(reply: Json) -> Iterator[Shown]:
-    metadata, storage = reply["metadata"], reply["storage"]
+    metadata = reply["metadata"]
+    storage = reply["storage"]
     rows: list[tuple[str, Shown]] = [("version", reply["version"])]
     if reply["node"]:
         rows.append(("node", reply["node"]))
@@ -32,7 +33,8 @@ def _show(reply: Json) -> Iterator[Shown]:
     if encryption := reply.get("encryption"):
         rows.append(("root key", _root_key(encryption)))
     measures = {**metadata["measures"], **storage["measures"]}
-    free, disk = measures.pop("disk_free_bytes", None), measures.pop("disk_bytes", None)
+    free = measures.pop("disk_free_bytes", None)
+    disk = measures.pop("disk_bytes", None)
     if disk:
         rows.append(("all disks" if "disks" in reply else "disk", bar(disk - free, disk)))
         rows.append(("", f"{format_bytes(free)} free of {format_bytes(disk)}"))

@@ -32,7 +32,8 @@ BZIP2_START = 1024 * 1024
 """bzip2 returns no text before the end of its first block."""
 TABLE_ROWS = 1000
 """A longer result is printed as several tables, so that it is never held in memory."""
-MAX_COLUMNS, MAX_CELL = 1000, 200
+MAX_COLUMNS = 1000
+MAX_CELL = 200
 NOT_INSTALLED = (
     "the server cannot run queries: install the package bleepstore-select there and restart it; "
     "`bleepstore plugins` shows the command"
@@ -133,7 +134,8 @@ async def _start(client: Client, bucket: str, key: str, length: int) -> tuple[by
 
 async def _print_records(result: AsyncIterable[bytes]) -> None:
     """Programs get the exact bytes. On a terminal, control characters are escaped."""
-    decoder, rest = codecs.getincrementaldecoder("utf-8")("replace"), ""
+    decoder = codecs.getincrementaldecoder("utf-8")("replace")
+    rest = ""
     async for piece in result:
         if sys.stdout.isatty():
             *lines, rest = (rest + decoder.decode(piece)).split("\n")

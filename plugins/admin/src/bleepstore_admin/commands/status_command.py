@@ -102,7 +102,8 @@ def _silent(text: str) -> Json:
 
 
 def _show(status: Json) -> Iterator[Shown]:
-    count, nodes = len(status["problems"]), status["nodes"]
+    count = len(status["problems"])
+    nodes = status["nodes"]
     if status.get("trial"):
         yield styled((TRIAL, COLOURS["warning"]))
     if count:
@@ -112,7 +113,8 @@ def _show(status: Json) -> Iterator[Shown]:
         yield verdict_without_problems(status)
     if not any(node["answers"] for node in nodes):
         return
-    is_cluster, objects = nodes[0]["name"] is not None, status["objects"]
+    is_cluster = nodes[0]["name"] is not None
+    objects = status["objects"]
     size = "unknown" if objects is None else f"{counted(objects, 'object')}, {format_bytes(status['bytes'])}"
     rows = [("size", size), *(() if is_cluster else [("free space", _free(nodes[0]))])]
     if folder := status.get("folder"):
@@ -187,7 +189,8 @@ def _problems(problems: list[Json], complete: Callable[[str], str], *, shows_all
         )
     for kind, different in by_kind.items():
         for same in list(different.values())[: None if shows_all else SHOWN]:
-            first, nodes = same[0], ", ".join(sorted(filter(None, (one["node"] for one in same))))
+            first = same[0]
+            nodes = ", ".join(sorted(filter(None, (one["node"] for one in same))))
             where = f" on {nodes}" if nodes else ""
             yield ""
             yield styled(

@@ -102,7 +102,8 @@ def _checked(family: object) -> MetricFamily:
     """A copy that can be formatted. Prometheus would reject the whole page for one invalid line."""
     if not isinstance(family, MetricFamily):
         raise _Invalid(f"it returns a {type(family).__name__}, which is not a MetricFamily")
-    name, labels = family.name, family.labels
+    name = family.name
+    labels = family.labels
     if not (_is_text(name) and _NAME.fullmatch(name.removesuffix("_total"))):
         raise _Invalid(f"{name!r:.100} is not a valid name of a metric")
     if family.kind not in ("counter", "gauge") or not _is_text(family.help):

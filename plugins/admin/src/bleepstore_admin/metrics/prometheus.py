@@ -62,12 +62,14 @@ _Samples: TypeAlias = "Sequence[tuple[Sequence[str], float]]"
 
 async def metrics_page(services: Services, accept: str) -> tuple[bytes, str]:
     """The page and its content type. ``accept`` is the header of the request."""
-    counters, batches = services.shared[RequestCounters], services.shared[ReplyBatches]
+    counters = services.shared[RequestCounters]
+    batches = services.shared[ReplyBatches]
     buckets = await _buckets(services)
     storage, disks = await asyncio.gather(_measures("storage", services.storage), _disks(services.storage))
     filtered = await services.shared[FilterCounts].totals(bucket for bucket, _ in buckets)
     batches.flush()
-    totals, nodes = counters.totals(), services.shared[ProblemMonitor].last()
+    totals = counters.totals()
+    nodes = services.shared[ProblemMonitor].last()
     families = [
         _gauge("info", "Version of the server.", ["version"], [([__version__], 1)]),
         _problems(nodes),

@@ -44,8 +44,13 @@ class AccessLog:
 def _text(entries: Iterable[Entry]) -> str:
     # This loop runs for each request, so texts that many requests share are formatted once.
     quoted = encode_basestring
-    now, clock, offset, lines = -1, "", "", list[str]()
-    client, last_key, last_address = "", None, ""
+    now = -1
+    clock = ""
+    offset = ""
+    lines = list[str]()
+    client = ""
+    last_key = None
+    last_address = ""
     for (
         at,
         request,
@@ -70,7 +75,8 @@ def _text(entries: Iterable[Entry]) -> str:
             now = second
             clock, offset = local_second(now)
         if who.access_key != last_key or address != last_address:
-            last_key, last_address = who.access_key, address
+            last_key = who.access_key
+            last_address = address
             client = f"user={quoted(user_name(who))} from={quoted(address)}"
         ms = int(10_000 * seconds) / 10 if seconds < 0.1 else int(1000 * seconds)
         name = bucket or "" if key is None else f"{bucket}/{key}"
@@ -92,8 +98,13 @@ def _text(entries: Iterable[Entry]) -> str:
 
 def _json_text(entries: Iterable[Entry]) -> str:
     quoted = encode_basestring_ascii
-    now, clock, lines = -1, "", list[str]()
-    user, client, last_key, last_address = "", "", None, ""
+    now = -1
+    clock = ""
+    lines = list[str]()
+    user = ""
+    client = ""
+    last_key = None
+    last_address = ""
     for (
         at,
         request,
@@ -118,8 +129,10 @@ def _json_text(entries: Iterable[Entry]) -> str:
             now = second
             clock = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now))
         if who.access_key != last_key or address != last_address:
-            last_key, last_address = who.access_key, address
-            user, client = quoted(user_name(who)), quoted(address)
+            last_key = who.access_key
+            last_address = address
+            user = quoted(user_name(who))
+            client = quoted(address)
         ms = int(10_000 * seconds) / 10 if seconds < 0.1 else int(1000 * seconds)
         session = "" if who.session is None else f', "session": {quoted(who.session.name)}'
         lines.append(

@@ -46,7 +46,8 @@ class ReplyBatches:
         self._timer: asyncio.TimerHandle | None = None
 
     def __call__(self, reply: EndedReply) -> None:
-        x, status = reply.exchange, reply.status
+        x = reply.exchange
+        status = reply.status
         # fmt: off
         self._entries.append((
             x.now, x.request_id, status, x.error, reply.operation, x.method, x.bucket_name, x.key,

@@ -56,7 +56,8 @@ _BY_REASON = {
 
 def denial_cause(x: Exchange) -> Cause:
     """It is empty if ``x.refusal`` says all that is known."""
-    evidence, reason = evidence_of(x), getattr(x, "refusal", "")
+    evidence = evidence_of(x)
+    reason = getattr(x, "refusal", "")
     if (
         isinstance(evidence, RefusedAccess)
         and evidence.permission.action == "s3:BypassGovernanceRetention"
@@ -91,7 +92,8 @@ def _other_cause(x: Exchange, reason: str, elements: Mapping[str, str]) -> str:
             "Sign them, or do not send them. A proxy or a script in the browser may have added them."
         )
     if "Expires" in elements and "ServerTime" in elements:
-        end, now = format_time(elements["Expires"]), format_time(elements["ServerTime"])
+        end = format_time(elements["Expires"])
+        now = format_time(elements["ServerTime"])
         return (
             f"The {'form' if x.operation.name == 'PostObject' else 'link'} expired at {end}, and was used at "
             f"{now}. Sign a new one, or correct the signer's clock."

@@ -36,7 +36,8 @@ encoding-type expires fetch-owner id key-marker list-type marker max-annotation-
 max-parts max-uploads metadata part-number-marker partnumber prefix select-type start-after upload-id-marker
 uploadid version version-id-marker versionid x-id
 """
-_HEADERS, _PARAMETERS = frozenset(_HEADER_NAMES.split()), frozenset(_PARAMETER_NAMES.split())
+_HEADERS = frozenset(_HEADER_NAMES.split())
+_PARAMETERS = frozenset(_PARAMETER_NAMES.split())
 _SECRET_NAME = re.compile(
     "token|signature|customer-key|secret|passw|mfa|credential|authorization|auth$|cookie|api.?key"
 )
@@ -47,7 +48,8 @@ _AWS_KEY = re.compile("A[KS]IA[A-Z0-9]{12,20}")
 def request_details(x: Exchange, reply_headers: Mapping[str, str]) -> Json:
     """The member ``details`` of ListRequests. A value is ``None`` if it may not be recorded."""
     # A request that could not be parsed has no headers and no query.
-    query, headers = getattr(x, "query", {}), getattr(x, "headers", {})
+    query = getattr(x, "query", {})
+    headers = getattr(x, "headers", {})
     deletions = getattr(x, "deletions", None)
     keys = None if deletions is None else _first_keys(deletions)
     return {
@@ -109,7 +111,8 @@ def _credential(x: Exchange, credential: str) -> str:
     """An access key with its scope. The key is complete only if it exists."""
     parts = _SCOPE.fullmatch(credential[:MAX_VALUE])
     assert parts is not None
-    access_key, scope = parts[1], parts[2] or ""
+    access_key = parts[1]
+    scope = parts[2] or ""
     has_signed = hasattr(x, "authentication") and access_key == signing_access_key(x.identity)
     if not has_signed and x.error != "SignatureDoesNotMatch":
         access_key = shown_key(access_key)
@@ -136,7 +139,8 @@ def _bounded(pairs: Iterable[tuple[str, str | None]]) -> dict[str, str | None]:
 
 
 def _first_keys(deletions: Iterable[tuple[str, str | None, str]]) -> list[Json]:
-    keys, left = list[Json](), MAX_KEYS_BYTES
+    keys = list[Json]()
+    left = MAX_KEYS_BYTES
     for key, version, error in deletions:
         key, version = shortened(redacted(key), MAX_VALUE), version and shortened(version, MAX_NAME)
         left -= len(encode_basestring_ascii(key + (version or "")))

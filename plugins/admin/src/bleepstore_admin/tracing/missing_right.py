@@ -40,7 +40,8 @@ def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start:
 
     ``start`` is a sentence that comes first.
     """
-    probes, absent = Probes(x, refused), ""
+    probes = Probes(x, refused)
+    absent = ""
     if missing:
         probes, refused, absent = _for_missing_key(x, probes, refused, missing)
     denial = _DENY.fullmatch(refused.rule)
@@ -118,7 +119,8 @@ def _caller(identity: Identity) -> str:
 
 
 def _lack(probes: Probes, actions: list[str]) -> str:
-    access, detail = probes.access, ""
+    access = probes.access
+    detail = ""
     x = access.exchange
     if access.permission.action in LISTINGS and access.bucket is not None:
         prefix = requested_prefix(access)
@@ -136,7 +138,8 @@ def _says_nothing(rule: str) -> bool:
 
 def _missing_actions(probes: Probes) -> tuple[list[str], list[str]]:
     """The needed actions that are not allowed, and the policies of the caller that lack them."""
-    identity, needed = probes.access.identity, probes.needed
+    identity = probes.access.identity
+    needed = probes.needed
     names = [" or ".join(text.origin for text in limit) for limit in identity.limits]
     if (user := identity.user) is not None:
         names += [f"the permissions boundary of user {user.name}"] * (user.boundary is not None)
@@ -154,7 +157,8 @@ def _missing_actions(probes: Probes) -> tuple[list[str], list[str]]:
 
 def _condition(probes: Probes, action: str, denying: str | None) -> tuple[str, str]:
     """A sentence about the condition that decided, with and without its values."""
-    access, resource = probes.access, probes.resource
+    access = probes.access
+    resource = probes.resource
     if probes.is_costly or access.key_prefix is not None:
         return "", ""
     policies = [*probes.policies, probes.bucket_policy] if denying else _lacking(probes, action)
@@ -171,7 +175,8 @@ def _condition(probes: Probes, action: str, denying: str | None) -> tuple[str, s
 def _lacking(probes: Probes, action: str) -> list[Policy | None]:
     """The policies in which an allow of the action would matter."""
     lacking: list[Policy | None] = [each for each in probes.policies if action not in probes.allowed_by(each)]
-    identity, bucket = probes.access.identity, probes.access.bucket
+    identity = probes.access.identity
+    bucket = probes.access.bucket
     if identity.user is not None:
         has_right = not lacking or lacking[-1] is not probes.policies[-1]
     else:
@@ -198,14 +203,16 @@ def _sentences(subject: str, condition: Condition, access: Access) -> tuple[str,
 
 
 def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *, has_condition: bool) -> str:
-    access, wanted = probes.access, narrowest_right(probes, actions)
+    access = probes.access
+    wanted = narrowest_right(probes, actions)
     if _DENY.fullmatch(rule):
         change = "the request or " if has_condition else ""
         return f"No allow overrides a deny: change {change}the rule that denies it."
     if holders and (_says_nothing(rule) or " does not allow " in rule) and probes.grant_helps():
         allow = "Meet the condition, or allow" if has_condition and len(holders) == 1 else "Allow"
         return f"{allow} {wanted} in {plain(', and in '.join(holders), 240)}."
-    account, bucket = access.identity.account, access.bucket
+    account = access.identity.account
+    bucket = access.bucket
     if getattr(access.exchange, "is_website", False):
         grant = f": allow {wanted} for the principal `*` in the bucket policy" if _says_nothing(rule) else ""
         return f"A website ignores signatures, and shows only public objects{grant}."
@@ -226,15 +233,19 @@ def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *
 def _check(probes: Probes, action: str) -> str:
     """The command that asks the same question, if it can name the caller."""
     access = probes.access
-    x, identity, user = access.exchange, access.identity, access.identity.user
+    x = access.exchange
+    identity = access.identity
+    user = access.identity.user
     is_known = action in _EXPLAINED or (action == x.operation.permission.action and x.bucket_name is not None)
     if identity.session is not None or access.key_prefix is not None or not (is_known or probes.is_outside):
         return ""
-    who, flags = "anonymous", []
+    who = "anonymous"
+    flags = []
     if user is not None and not identity.limits and user.name != who:
         who = user.name
     elif identity.account is not None:
-        who, flags = identity.access_key, ["--as-key"]
+        who = identity.access_key
+        flags = ["--as-key"]
     resource = probes.resource
     if not probes.is_outside:
         prefix = requested_prefix(access) if action in LISTINGS else None

@@ -66,7 +66,9 @@ def nearest_rights(probes: Probes) -> tuple[list[str], str]:
     """
     if probes.is_outside:
         return [], ""
-    access, phrases, change = probes.access, [], ""
+    access = probes.access
+    phrases = []
+    change = ""
     here = _other_action(probes)
     has_places = access.bucket is not None and (
         access.permission.action in LISTINGS or access.key is not None
@@ -139,12 +141,15 @@ def _nearest_place(probes: Probes, access: Access, name: str) -> _Place | None:
     """The allowed place whose start has most in common with ``name``. The same bucket comes first."""
     if probes.remaining <= 0:
         return None
-    bucket, action, wanted = _bucket(access), access.permission.action, name.lstrip("/").lower()
+    bucket = _bucket(access)
+    action = access.permission.action
+    wanted = name.lstrip("/").lower()
     statements = list(statements_about(access, action, (*probes.policies, probes.bucket_policy)))
     places = (place for each in statements if each.allow for place in _places(each, action, bucket))
 
     def distance(place: _Place) -> tuple[int, ...]:
-        of_bucket, common = _common_length(place.bucket, bucket), _common_length(place.start.lower(), wanted)
+        of_bucket = _common_length(place.bucket, bucket)
+        common = _common_length(place.start.lower(), wanted)
         return place.bucket != bucket, -of_bucket, -common, not place.start, not place.rest, len(place.start)
 
     has_deny = not all(statement.allow for statement in statements)
@@ -177,7 +182,8 @@ def _places(statement: Statement, action: str, bucket: str) -> Iterator[_Place]:
 
 def _moved(access: Access, place: _Place) -> Access | None:
     """Move the access to another place. ``None`` if that has no bucket, or includes the refused key."""
-    bucket, is_listing = access.bucket, access.permission.action in LISTINGS
+    bucket = access.bucket
+    is_listing = access.permission.action in LISTINGS
     if bucket is None or place.bucket != bucket.name:
         metadata = access.exchange.services.metadata
         bucket = without_waiting(metadata.bucket(place.bucket)) if place.bucket.isascii() else None
@@ -189,14 +195,16 @@ def _moved(access: Access, place: _Place) -> Access | None:
     if is_listing:
         moved.facts = {**(access.facts or {}), "s3:prefix": place.start}
     else:
-        moved.key, moved.facts = place.start + place.rest, None
+        moved.key = place.start + place.rest
+        moved.facts = None
         moved.key_prefix = place.start if place.rest == "*" else None
     return moved
 
 
 def _right(access: Access, place: _Place) -> str:
     """The words after "may"."""
-    action, bucket = access.permission.action, f"the bucket {quoted(place.bucket)}"
+    action = access.permission.action
+    bucket = f"the bucket {quoted(place.bucket)}"
     verb = _VERBS.get(action, f"use {action} for")
     name = place.start + ("" if place.rest == "*" and place.start[-1:] in ("", "/") else place.rest)
     if name:

@@ -32,7 +32,8 @@ def refused_preflight(x: Exchange) -> str:
     if x.method != "OPTIONS" or not isinstance(evidence, tuple):
         return ""
     rules, names, limit = evidence
-    origin, method = x.headers["origin"], x.headers.get("access-control-request-method", "")
+    origin = x.headers["origin"]
+    method = x.headers.get("access-control-request-method", "")
     if x.error == "BadRequest":
         return (
             method
@@ -53,7 +54,8 @@ def refused_preflight(x: Exchange) -> str:
 
 
 def _without_rules(x: Exchange, origin: str, method: str, names: Sequence[str]) -> str:
-    defaults, name = x.services.settings.server.cors_origins, x.bucket_name
+    defaults = x.services.settings.server.cors_origins
+    name = x.bucket_name
     refusal = f"so the origin {quoted(origin)} may not send {method}"
     setting = f"The setting server.cors_origins allows only {listed(defaults)}." if defaults else ""
     if name is None:

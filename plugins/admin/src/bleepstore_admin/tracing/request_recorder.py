@@ -31,7 +31,8 @@ class Recorder:
     """A reply observer that records requests in memory that all workers can read."""
 
     def __init__(self, processes: Processes) -> None:
-        self._processes, self._numbers = processes, processes.server
+        self._processes = processes
+        self._numbers = processes.server
         log = partial(AccessLog, errors_only=False, as_json=True)
         self._batches = ReplyBatches(log(write=processes.record))
         self._failures = ReplyBatches(log(write=partial(processes.record, ring=FAILURES)))
@@ -42,17 +43,21 @@ class Recorder:
         self._until = 0
         """The end of this second, in milliseconds since 1970."""
         self._hosts: set[tuple[str, str]] = set()
-        self._last_identity, self._last_host = ANONYMOUS, ""
+        self._last_identity = ANONYMOUS
+        self._last_host = ""
 
     def __call__(self, reply: EndedReply) -> None:
-        x, identity = reply.exchange, reply.identity
-        now, status = x.now, reply.status
+        x = reply.exchange
+        identity = reply.identity
+        now = x.now
+        status = reply.status
         if identity is not ANONYMOUS and (identity is not self._last_identity or x.host != self._last_host):
             self._note_host(reply)
         is_watched = now < self._numbers[WATCHED]
         if not is_watched:
             if now >= self._until:
-                self._recorded, self._until = {}, now + 1000
+                self._recorded = {}
+                self._until = now + 1000
             kind = status if status < 400 else (status, x.error, identity.access_key)
             count = self._recorded.get(kind, 0)
             if count >= UNWATCHED:
@@ -78,8 +83,10 @@ class Recorder:
 
     def _note_host(self, reply: EndedReply) -> None:
         """Record the host of a right signature. A wrong one of the same key may be for this host."""
-        x, access_key = reply.exchange, reply.identity.access_key
-        self._last_identity, self._last_host = reply.identity, x.host
+        x = reply.exchange
+        access_key = reply.identity.access_key
+        self._last_identity = reply.identity
+        self._last_host = x.host
         if (access_key, x.host) not in self._hosts and len(x.host) <= MAX_HOST_LENGTH:
             if len(self._hosts) >= MAX_HOSTS:
                 self._hosts.clear()

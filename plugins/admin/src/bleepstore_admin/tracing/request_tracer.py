@@ -30,7 +30,8 @@ class Tracer:
         self._guesses = MAX_GUESSED
 
     def record(self, reply: EndedReply, *, is_refusal: bool, is_watched: bool) -> None:
-        x, record = reply.exchange, self._processes.record
+        x = reply.exchange
+        record = self._processes.record
         if (passed := x.now // 1000 - self._second) > 0 or passed < -60:  # the clock can be set back
             self._second += passed
             new = IN_VAIN if passed == 1 and self._counts[True] >= MAX_GUESSED else GUESSED * abs(passed)

@@ -59,7 +59,8 @@ class Probes:
         self.access = access = refused.access(x)
         self._outside = refused.resource
         self._is_pattern = refused.is_pattern
-        identity, dialect = access.identity, x.services.dialect
+        identity = access.identity
+        dialect = x.services.dialect
         name = dialect.caller_name(access) if dialect and identity.limits else None
         self.policies = list(required_policies(identity, dialect, name))
         """Each must allow a request. The last is the user's, if a user has signed."""
@@ -107,7 +108,8 @@ class Probes:
         if self.remaining <= 0:
             return None
         self.remaining -= 1
-        access.rule, outside = "", self._outside
+        access.rule = ""
+        outside = self._outside
         return without_waiting(decide(access) if outside is None else decide_by_policies(access, outside))
 
     def allows(self, access: Access) -> bool:
@@ -121,7 +123,8 @@ class Probes:
 
     def allowed_by(self, policy: Policy | None) -> list[str]:
         """The needed actions that one policy allows."""
-        access, resource = replace(self.access), self.resource
+        access = replace(self.access)
+        resource = self.resource
         return [
             action
             for action in self.needed
@@ -130,7 +133,8 @@ class Probes:
 
     def grant_helps(self) -> bool:
         """Whether the access would be allowed if all policies of the caller had an allow for it."""
-        identity, user = self.access.identity, self.access.identity.user
+        identity = self.access.identity
+        user = self.access.identity.user
         if user is not None:
             user = replace(user, policies=(*user.policies, _EVERYTHING), boundary=None)
         limits = tuple((*limit, _EVERYTHING) for limit in identity.limits)

@@ -135,10 +135,8 @@ def _headers_of_link_v2(x: Exchange, sent: Signed) -> Iterator[Guess]:
     signed = {name.lower(): value.encode().decode("latin-1") for name, value in x.query.items()}
     names = [name for name, value in sent.headers.items() if value and value != signed.get(name)]
     if names := [name for name in names if name != "content-type"]:
-        changed, added = (
-            [name for name in names if name in signed],
-            [name for name in names if name not in signed],
-        )
+        changed = [name for name in names if name in signed]
+        added = [name for name in names if name not in signed]
         cause = f"The link was signed with another value of {listed(changed)}. " if changed else ""
         cause += f"The link was signed without {listed(added)}, and used with it. " if added else ""
         headers = {**sent.headers, **dict.fromkeys(names)}
@@ -147,7 +145,8 @@ def _headers_of_link_v2(x: Exchange, sent: Signed) -> Iterator[Guess]:
 
 def _types(x: Exchange, sent: Signed) -> Iterator[Guess]:
     actual = sent.headers["content-type"] or ""
-    plain, extension = actual.partition(";")[0].strip(), splitext(x.key or "")[1].lower()
+    plain = actual.partition(";")[0].strip()
+    extension = splitext(x.key or "")[1].lower()
     of_key = mimetypes.types_map.get(extension) or mimetypes.common_types.get(extension)
     # boto3 writes the type into the query of a link with Version 2.
     in_query = x.query.get("content-type") or x.query.get("Content-Type")
@@ -198,8 +197,10 @@ _SIGN_FOR_HOST = "Sign links with a client whose endpoint is the address at whic
 
 
 def _host_candidates(x: Exchange, actual: str, forwarded: str, hosts_of_key: Sequence[str]) -> Iterator[str]:
-    server, name = x.services.settings.server, hostname(actual)
-    port, own_port = actual[len(name) :], f":{urlsplit(server.url).port or server.port}"
+    server = x.services.settings.server
+    name = hostname(actual)
+    port = actual[len(name) :]
+    own_port = f":{urlsplit(server.url).port or server.port}"
     # With the bucket in the host, the other names begin with it too.
     bucket = f"{x.bucket_name}." if name.startswith(f"{x.bucket_name}.") else ""
     yield forwarded
@@ -265,7 +266,8 @@ def _slashes(sent: Signed) -> Iterator[Guess]:
 
 
 def _queries(sent: Signed) -> Iterator[Guess]:
-    query, signature = sent.query, sent.signature
+    query = sent.query
+    signature = sent.signature
     decoded = "The query was decoded after it was signed, so a `+` became a space. Use the address unchanged."
     twice = "The query was encoded twice. Use the address as it was signed."
     for variant, cause in (

@@ -27,7 +27,8 @@ Check: TypeAlias = Callable[[Signed], bool]
 MAX_GUESSES = 44
 MAX_TEXT = 16_384
 """A request with more signed characters is not examined."""
-MAX_LISTED, MAX_LISTED_VALUE = 20, 80
+MAX_LISTED = 20
+MAX_LISTED_VALUE = 80
 _WRONG_SECRET = "The client probably has a wrong secret key."  # noqa: S105 - a sentence, not a secret
 NOTHING_FITS = f"{_WRONG_SECRET} None of the other usual mistakes fits the signature."
 NOT_EXAMINED = (
@@ -53,9 +54,13 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
         remedy = "If the key is right, check that the form has the field `policy` as it was signed."
         return Cause.of(finding or f"{NOTHING_FITS if may_guess else NOT_EXAMINED} {remedy}")
     if isinstance(claim, Claim):
-        sent, fits, access_key = _sent_v4(x, claim), _check_v4(claim), claim.signer.identity.access_key
+        sent = _sent_v4(x, claim)
+        fits = _check_v4(claim)
+        access_key = claim.signer.identity.access_key
     elif isinstance(claim, sigv2.ClaimV2):
-        sent, fits, access_key = _sent_v2(x, claim), _check_v2(x, claim), ""
+        sent = _sent_v2(x, claim)
+        fits = _check_v2(x, claim)
+        access_key = ""
     else:  # an authenticator of a plugin has refused it
         return Cause.of("")
     size = len(sent.path) + len(sent.query) + sum(len(value or "") for value in sent.headers.values())
@@ -104,12 +109,14 @@ def _sent_v4(x: Exchange, claim: Claim) -> Signed:
         if name != "accept-encoding":  # it has its own guesses
             values[name] = originals[0]
     headers = {name: values.get(name) for name in claim.signer.names}
-    path, secret = x.root_path + x.raw_path, claim.signer.secret
+    path = x.root_path + x.raw_path
+    secret = claim.signer.secret
     return Signed(x.method, path, x.raw_query, headers, secret, claim.signature, claim.presigned, version=4)
 
 
 def _check_v4(claim: Claim) -> Check:
-    signer, without = claim.signer, "X-Amz-Signature" if claim.presigned else None
+    signer = claim.signer
+    without = "X-Amz-Signature" if claim.presigned else None
     # Most guesses have the same path and query.
     path_of = lru_cache(canonical.canonical_path)
     query_of = lru_cache(lambda query: canonical.canonical_query(query, without))
@@ -159,7 +166,8 @@ def _form_check(claim: FormClaim) -> Check:
 def _sent_v2(x: Exchange, claim: sigv2.ClaimV2) -> Signed:
     names = ("content-type", "content-md5", *(name for name in x.headers if name.startswith("x-amz-")))
     headers = {name: x.headers.get(name) for name in names}
-    path, is_link = next(sigv2.path_readings(x))[0], "authorization" not in x.headers
+    path = next(sigv2.path_readings(x))[0]
+    is_link = "authorization" not in x.headers
     return Signed(x.method, path, x.raw_query, headers, claim.secret, claim.signature, is_link, version=2)
 
 

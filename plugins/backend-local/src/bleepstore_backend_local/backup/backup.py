@@ -125,7 +125,8 @@ def _arrange(options: Namespace) -> None:
     if options.destination is not None or (single := options.directory) is None:
         return
     if not os.path.lexists(Path(single, DATABASE)) or os.path.lexists(Path(single, BACKUP_MARKER)):
-        options.directory, options.destination = None, single
+        options.directory = None
+        options.destination = single
 
 
 def _check_options(options: Namespace) -> None:
@@ -261,7 +262,8 @@ async def back_up(
     check_outside(folder)
     await asyncio.to_thread(check_backup_files, folder, with_blobs=True)
     make_backup_folder(folder)
-    backup, new = folder / DATABASE, folder / f"{DATABASE}.new"
+    backup = folder / DATABASE
+    new = folder / f"{DATABASE}.new"
     with locked(folder):
         _remove_unfinished(new)
         _check_same_store(backup, store)
@@ -327,7 +329,8 @@ async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, 
     """Copy the blobs of the database ``new``."""
     if source.objects is None:
         return Copied(DONE, "", [only_metadata(source.directory or source.database.parent)], ())
-    earlier, notes = folder / DATABASE, read_notes(folder)
+    earlier = folder / DATABASE
+    notes = read_notes(folder)
     known = _recorded_blobs(source.directory or source.database.parent)  # a hard link has the same damage
     unshare_lock(folder / OBJECTS)
     async with started(folder / OBJECTS, store_id(new)) as target:

@@ -68,10 +68,15 @@ class BlobCopy:
         ``elsewhere``: the backend of a cluster, for blobs that are missing in ``source``.
         ``as_json``: standard output is for JSON, so damaged objects are printed on standard error.
         """
-        self._database, self._scan = database, Scan(database)
-        self._source, self._target = source, target
-        self._elsewhere, self._as_json = elsewhere, as_json
-        self._verify, self._is_update, self._suspects = verify, is_update, set(suspects)
+        self._database = database
+        self._scan = Scan(database)
+        self._source = source
+        self._target = target
+        self._elsewhere = elsewhere
+        self._as_json = as_json
+        self._verify = verify
+        self._is_update = is_update
+        self._suspects = set(suspects)
         self.damaged: Sequence[Holder] = ()
         """The objects with damaged or missing data, after :meth:`run`."""
         self.faulty_inline: list[str] = []
@@ -101,7 +106,8 @@ class BlobCopy:
 
         Raises OSError, StorageFault, MetadataUnavailable.
         """
-        line, batch = Line(as_json=self._as_json), list[Blob]()
+        line = Line(as_json=self._as_json)
+        batch = list[Blob]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             async with line.ticking(self._progress):
                 async for blob in self._scan.blobs(ENDINGS):
@@ -154,7 +160,8 @@ class BlobCopy:
 
         Errors of a single source file are recorded in ``_faults``. Raises OSError for others.
         """
-        source, target = self._source.path(blob.name), self._target.path(blob.name)
+        source = self._source.path(blob.name)
+        target = self._target.path(blob.name)
         size = blob.size + trailer_size(blob.size)
         if not anew and is_present(target) and target.stat().st_size == size:
             return 0
@@ -276,7 +283,9 @@ def fault_of_file(path: Path, blob: Blob) -> str:
 
 async def in_groups(work: Callable[[Item], Awaitable[T]], blobs: Sequence[Item]) -> list[T]:
     """The results for all blobs, :data:`AT_ONCE` at a time. After an error, no further work begins."""
-    results, errors, waiting = dict[int, T](), list[BaseException](), enumerate(blobs)
+    results = dict[int, T]()
+    errors = list[BaseException]()
+    waiting = enumerate(blobs)
 
     async def take_turns() -> None:
         try:

@@ -63,7 +63,8 @@ def check_local(text: str) -> None:
 
 def describe(folder: Path, database: Path, objects: Path | None) -> Destination:
     """Compare the disk of a folder with those of the store. Raises OSError."""
-    own, store = file_system_of(folder), [*_file_systems_of_store(database, objects)]
+    own = file_system_of(folder)
+    store = [*_file_systems_of_store(database, objects)]
     if any(other.device == own.device for other in store):
         return Destination("store", str(own.mount_point), same_disk=True)
     kind = "root" if own.device == file_system_of(Path("/")).device else "other"

@@ -30,7 +30,9 @@ async def keep_good_data(folder: Path, new: Path, damaged: Sequence[Holder]) -> 
     ``damaged``: the objects of ``new`` with damaged or missing data. Raises OSError, sqlite3.Error,
     MetadataUnavailable.
     """
-    earlier, blobs, lines = folder / DATABASE, {holder.blob for holder in damaged}, []
+    earlier = folder / DATABASE
+    blobs = {holder.blob for holder in damaged}
+    lines = []
     if mended := await asyncio.to_thread(_mend_inline, earlier, new, blobs):
         lines.append(f"The backup keeps its intact copy of {counted(mended, 'small object')}.")
     known = await Scan(earlier).known([*blobs])

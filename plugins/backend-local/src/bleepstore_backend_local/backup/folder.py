@@ -29,7 +29,8 @@ from bleepstore_backend_local.disks.disk_mark import MARK
 from bleepstore_backend_local.disks.folder_checks import OF_THE_FILE_SYSTEM
 from bleepstore_backend_local.disks.store_settings import GATEWAYS
 
-DATABASE, OBJECTS = "metadata.db", "objects"
+DATABASE = "metadata.db"
+OBJECTS = "objects"
 HIDDEN_BUCKETS = "(SELECT id FROM {}.buckets WHERE instr(name, '@'))"
 """A subquery for snapshots, unfinished forks and dropped buckets. Insert the name of the database."""
 
@@ -39,7 +40,8 @@ def places_of(settings: Settings) -> tuple[Path, Path | None]:
 
     Raises CommandFailed if another engine or backend is configured.
     """
-    engine, backend = settings.metadata.engine, settings.storage.backend
+    engine = settings.metadata.engine
+    backend = settings.storage.backend
     database: Path | None = getattr(settings.sections.get(f"metadata.{engine}"), "path", None)
     for name, chosen, known in (
         ("metadata.engine", engine, database is not None),
@@ -119,7 +121,8 @@ def check_owner(database: Path) -> None:
 
 def check_outside(folder: Path) -> None:
     """Raises CommandFailed if a folder is among the files of a disk, which scrub and drains move."""
-    names, real = ("blobs", "tmp", "journal", *(where.value for where in Aside)), folder.resolve()
+    names = ("blobs", "tmp", "journal", *(where.value for where in Aside))
+    real = folder.resolve()
     for parent in (real, *real.parents):
         if parent.name in names and any(is_present(parent.parent / mark) for mark in (STORE_ID, MARK)):
             raise CommandFailed(

@@ -128,7 +128,8 @@ class GatheringCopy(BlobCopy):
 
     async def _take_from(self, disk: BlobFolder, blob: Blob, *, check: bool) -> bool:
         """Whether the target has the copy of this disk now. Raises Unavailable, OSError."""
-        source, target = disk.path(blob.name), self._target.path(blob.name)
+        source = disk.path(blob.name)
+        target = self._target.path(blob.name)
         try:
             status = await disk.call(os.lstat, source)
             if not stat.S_ISREG(status.st_mode):
@@ -170,7 +171,8 @@ async def _copy(disk: BlobFolder, source: Path, target: Path) -> None:
     label = await disk.call(read_label, source, source.name)  # first: later the file may have moved
     file = await asyncio.to_thread(os.open, target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
-        at, piece = 0, b""
+        at = 0
+        piece = b""
         while not at or len(piece) == PIECE:
             piece = await disk.call(_read_piece, source, at)
             await asyncio.to_thread(write_all, file, piece)

@@ -66,7 +66,9 @@ class Backups(NamedTuple):
 class MissingFiles:
     def __init__(self, services: Services, store: LocalBackend, backups: Sequence[StorageBackend]) -> None:
         """``store``: the disks of this server or node. ``services.storage`` also reads from other nodes."""
-        self._services, self._store, self._backups = services, store, backups
+        self._services = services
+        self._store = store
+        self._backups = backups
         self.checked = self.restored = self.restored_bytes = 0
         self.lacking: dict[str, str] = {}
         """Why a blob cannot be restored, by name."""
@@ -167,7 +169,8 @@ async def restore_missing_from_folder(options: Namespace, folder: Path, new: New
 
 async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -> int:
     """Restore missing files like :func:`restore_missing_from_folder`, once store and backup are checked."""
-    database, objects = new.database, new.objects
+    database = new.database
+    objects = new.objects
     assert objects is not None
     labels = options.settings.sections["storage.local"].labels
     store = LocalBackend(objects, labels=labels, disk_timeout=disk_timeout(options.settings))

@@ -66,7 +66,8 @@ async def mend_inline(mending: InlineMending, saved: SavedDatabases) -> None:
 
 async def last_intact(blobs: Collection[str], saved: SavedDatabases) -> dict[str, str]:
     """The name of the last backup that has each of these inline blobs intact, if there is one."""
-    lacking, found = set(blobs), dict[str, str]()
+    lacking = set(blobs)
+    found = dict[str, str]()
     async with contextlib.aclosing(saved(lacking)) as backups:
         while lacking and (backup := await anext(backups, None)):
             with unless_damaged():

@@ -25,7 +25,8 @@ class Retries:
     """The attempts of one read."""
 
     def __init__(self) -> None:
-        self._end, self._backoff = 0.0, Backoff(RETRY_TIME / 120, RETRY_TIME / 8)
+        self._end = 0.0
+        self._backoff = Backoff(RETRY_TIME / 120, RETRY_TIME / 8)
 
     def next_delay(self) -> float | None:
         """Call this after an error. Returns the seconds until the next attempt, or ``None`` at the end."""

@@ -54,7 +54,8 @@ def find_removal(earlier: Path, new: Path) -> Removal:
     """Compare the database of a backup with the one that replaces it. Raises sqlite3.Error."""
     with unless_damaged(), contextlib.closing(connect(new, read_only=True)) as database:
         database.execute("ATTACH ? AS earlier", (f"{file_uri(earlier)}?mode=ro&immutable=1",))
-        removed, before = _removed(database), summary(earlier)
+        removed = _removed(database)
+        before = summary(earlier)
         if database.execute(_IS_BEHIND).fetchone()[0] or (removed.objects and _has_diverged(database)):
             return Removal(removed, "The store was rolled back or restored, and lacks changes of its backup.")
         if any(part * LOSS_DIVISOR > whole for part, whole in zip(removed, before, strict=True)):

@@ -243,8 +243,11 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
     command continues it. Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed, MetadataUnavailable,
     BackendFailed, StoreMismatch.
     """
-    backup, objects, settings = folder / DATABASE, new.objects, new.settings
-    damage, changes = RestoredDamage(), ""
+    backup = folder / DATABASE
+    objects = new.objects
+    settings = new.settings
+    damage = RestoredDamage()
+    changes = ""
     check_backup_files(folder, to_restore=True)
     if not is_present(backup):
         raise CommandFailed(f"{folder}: holds no finished backup (bleepstore restore DIR BACKUP)")
@@ -296,7 +299,9 @@ async def _copy_files(
     folder: Path, new: NewStore, *, verify: bool, as_json: bool
 ) -> tuple[RestoredDamage, str]:
     """Returns the damage, and a summary of the copied files."""
-    backup, source, notes = folder / DATABASE, LocalBackend(folder / OBJECTS), read_notes(folder)
+    backup = folder / DATABASE
+    source = LocalBackend(folder / OBJECTS)
+    notes = read_notes(folder)
     verify |= notes.has_more_damage
     async with new.started(store_id(backup)) as target:
         copy = (RestoringCopy if target.disk_set() is None else SpreadingCopy)(

@@ -31,7 +31,9 @@ async def acting_rules(database: Path, shared_place: str | None) -> Sequence[str
     ``shared_place``: what the place of the objects is called, if the original store has the same one.
     """
     metadata = SnapshotEngine(database, "", is_checked=True)
-    targets, rules, faults = list[str](), list[str](), list[str]()
+    targets = list[str]()
+    rules = list[str]()
+    faults = list[str]()
     try:
         await metadata.attach()
         for bucket in (await metadata.all_buckets(after="", limit=_ALL)).entries:

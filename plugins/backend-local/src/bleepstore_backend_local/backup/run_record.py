@@ -52,7 +52,9 @@ def run_recorded(
 
     ``given``: the destination as it was typed. A path would lose the ``./`` and ``//`` that identify it.
     """
-    folder, directory, place = Path(given), database.parent, place_of(given)
+    folder = Path(given)
+    directory = database.parent
+    place = place_of(given)
     run = BackupRun(
         place=place,
         began=time.time_ns() // 1_000_000,

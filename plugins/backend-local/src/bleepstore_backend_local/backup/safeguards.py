@@ -39,7 +39,8 @@ from bleepstore_backend_local.backup.saved_keys import (
     update_keys_of_state,
 )
 
-KEEP_DAYS, MAX_DAYS = 30, 36_500
+KEEP_DAYS = 30
+MAX_DAYS = 36_500
 
 
 def add_keep_option(parser: ArgumentParser) -> None:
@@ -95,10 +96,13 @@ class Safeguards:
         """``store``: the directory of the store's database."""
         self._folder: Path = options.destination
         self._days: int = KEEP_DAYS if options.keep_days is None else options.keep_days
-        self._store, self._encryption = store, options.settings.encryption
-        self._line, self._complete = Line(as_json=options.json), options.complete
+        self._store = store
+        self._encryption = options.settings.encryption
+        self._line = Line(as_json=options.json)
+        self._complete = options.complete
         self._is_node = options.settings.metadata.engine != "sqlite"
-        self._removal, self._keys = Removal(Contents(0, 0)), KeyReport()
+        self._removal = Removal(Contents(0, 0))
+        self._keys = KeyReport()
         self._kept: Path | None = None
         self._states: list[KeptState] = []
         self._expired: list[Path] = []

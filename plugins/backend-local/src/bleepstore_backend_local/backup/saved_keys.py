@@ -210,7 +210,8 @@ def _newer_forms(rows: Sequence[KeyRow], present: Sequence[KeyRow]) -> dict[str,
     forms = {}
     for row in present:
         if row.state == "intact" and row.key.provider:
-            key, last = row.key, newest[row.key.kms_key]
+            key = row.key
+            last = newest[row.key.kms_key]
             has_its_wrapper = (key.provider, root_key_of(key)) == (last.provider, root_key_of(last))
             if has_its_wrapper and (is_ancestor or last.id not in ids):
                 forms[key.id] = row

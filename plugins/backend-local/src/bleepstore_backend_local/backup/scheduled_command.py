@@ -19,7 +19,8 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    options.every, options.target_files = int(section_of(options).every), None
+    options.every = int(section_of(options).every)
+    options.target_files = None
     threading.Thread(target=_report_progress, args=(options,), daemon=True).start()
     try:
         return backup.run(options)

@@ -39,7 +39,9 @@ class UnusedFiles(NamedTuple):
 
 async def unused_files(database: Path, objects: Path) -> UnusedFiles:
     """Raises OSError, BackendFailed, MetadataUnavailable."""
-    scan, files, size = Scan(database), 0, 0
+    scan = Scan(database)
+    files = 0
+    size = 0
     disks = [Path(disk.path) for disk in read_list(objects)[1:] if disk.state != "drained"]
     paths = (path for disk in disks for path in disk.glob("blobs/*/*") if is_name(os.fsencode(path.name)))
     while batch := await asyncio.to_thread(list, islice(paths, JUDGED)):

@@ -46,7 +46,8 @@ class DirectWriter:
 
     def write(self, data: bytes) -> None:
         """Append a piece. If this raises OSError, ``tail`` is unchanged."""
-        head, rest = self.tail, memoryview(data)
+        head = self.tail
+        rest = memoryview(data)
         while length := min((len(head) + len(rest)) // PAGE * PAGE, BUFFER):
             self._position += length
             self._set_direct(is_direct=length >= self._min_piece and self._position >= self._start)

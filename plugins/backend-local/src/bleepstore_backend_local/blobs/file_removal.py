@@ -129,7 +129,9 @@ class FileRemover:
             return
         size = status.st_size
         while not self._closed.is_set() and _has_space(file):
-            began, has_backlog, step = time.monotonic(), self._has_backlog(), STEP
+            began = time.monotonic()
+            has_backlog = self._has_backlog()
+            step = STEP
             if has_backlog:
                 step = LARGE if began < overdue else LARGEST_STEP
             # Cut between pages. A page that is cut is zeroed, and sendfile(2) may still be sending it.

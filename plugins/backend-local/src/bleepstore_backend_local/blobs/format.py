@@ -66,7 +66,8 @@ class BlockSums:
 
     def update(self, data: Buffer) -> None:
         view = memoryview(data)
-        at, end = 0, len(view)
+        at = 0
+        end = len(view)
         self.size += end
         while at < end:
             take = min(BLOCK - self._filled, end - at)
@@ -102,7 +103,8 @@ def read_trailer(trailer: bytes, size: int, blob: str) -> array[int]:
     """The block checksums in a trailer. Raises Damaged if the trailer is not valid for this blob."""
     if len(trailer) != trailer_size(size):
         raise Damaged(f"blob {blob} is cut short")
-    table, footer = trailer[: -FOOTER.size], trailer[-FOOTER.size :]
+    table = trailer[: -FOOTER.size]
+    footer = trailer[-FOOTER.size :]
     stored, block, version, proof, magic = FOOTER.unpack(footer)
     if magic != MAGIC or (stored, block) != (size, BLOCK) or not 0 < version <= VERSION:
         raise Damaged(f"blob {blob} has no trailer of this format")

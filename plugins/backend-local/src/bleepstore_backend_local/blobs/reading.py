@@ -129,7 +129,8 @@ class LocalReader(BlobReader):
         Raises Damaged.
         """
         check_blocks(data, at // BLOCK, self._sums, self._blob.name)
-        front, back = max(self._start - at, 0), self._end - at
+        front = max(self._start - at, 0)
+        back = self._end - at
         return data if front == 0 and back >= len(data) else data[front:back]
 
     def _read_ahead(self, at: int) -> None:
@@ -185,7 +186,8 @@ class LocalReader(BlobReader):
 
     async def close(self) -> None:
         """Close the file after the running read. Idempotent."""
-        running, file = self._running, self._file
+        running = self._running
+        file = self._file
         if running is None or running.done():
             self.release()
             _look(running)

@@ -82,7 +82,8 @@ class LocalStaged(StagedBlob):
         await self._start(self._backend.hash_and_write(verify, partial(self._write, data)), len(data))
 
     async def _start(self, running: asyncio.Future[None], size: int) -> None:
-        backend, self._running = self._backend, running
+        backend = self._backend
+        self._running = running
         self._free_buffers_after(running)
         backend.unwritten += size
         running.add_done_callback(lambda _: backend.written(size))

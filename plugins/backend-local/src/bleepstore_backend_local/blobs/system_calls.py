@@ -81,7 +81,8 @@ def begin_writing(file: int, start: int, length: int) -> None:
 def _fallocate() -> Any:
     if _sync_file_range is None:
         return None
-    integer, offset = ctypes.c_int, ctypes.c_int64
+    integer = ctypes.c_int
+    offset = ctypes.c_int64
     signature = ctypes.CFUNCTYPE(integer, integer, integer, offset, offset, use_errno=True)
     return signature(("fallocate", ctypes.CDLL(None)))
 

@@ -54,7 +54,8 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     check_further_disks()
-    root, folder = root_of(options), options.disk
+    root = root_of(options)
+    folder = options.disk
     TIMEOUT.set(disk_timeout(options.settings))
     if (root.parent / BACKUP_MARKER).exists():
         raise CommandFailed(f"{root.parent}: is a backup, which has one folder: name the data directory")
@@ -77,7 +78,8 @@ def run(options: Namespace) -> int:
 @contextlib.contextmanager
 def _handed_over(folder: Path, root: Path) -> Iterator[None]:
     """If root runs the command, give the new folder to the user of the server, unless it is refused."""
-    owner, before = owner_of(root), folder.stat()
+    owner = owner_of(root)
+    before = folder.stat()
     if os.geteuid() != 0 or owner[0] in (0, before.st_uid):
         yield
         return
@@ -100,7 +102,8 @@ def _handed_over(folder: Path, root: Path) -> Iterator[None]:
 
 def _result(options: Namespace, addition: Addition) -> str:
     space = os.statvfs(options.disk)
-    free, scrub = format_bytes(space.f_bavail * space.f_frsize), command_line(options, "scrub", "--trash")
+    free = format_bytes(space.f_bavail * space.f_frsize)
+    scrub = command_line(options, "scrub", "--trash")
     return f"{options.disk}: {RESULTS[addition.change].format(free=free, scrub=scrub)}."
 
 

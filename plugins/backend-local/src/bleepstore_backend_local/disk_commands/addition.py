@@ -67,7 +67,8 @@ def _plan(root: Path, folder: Path, listed: Sequence[ListedDisk], *, is_node: bo
 def _plan_further(
     root: Path, folder: Path, listed: Sequence[ListedDisk], *, is_node: bool
 ) -> tuple[Change, ListedDisk]:
-    paths, real = {disk: resolved(disk.path or root) for disk in listed}, resolved(folder)
+    paths = {disk: resolved(disk.path or root) for disk in listed}
+    real = resolved(folder)
     at_path = next((disk for disk, path in paths.items() if path == real), None)
     mark = _mark_of(folder)
     if at_path is not None and mark is None and not in_time(has_files, folder):

@@ -113,7 +113,8 @@ def _continuation(options: Namespace, root: Path) -> str:
 
 
 def _print_result(options: Namespace, root: Path, disk: ListedDisk) -> int:
-    path, progress = disk.path or str(root), read_progress(root, disk.id)
+    path = disk.path or str(root)
+    progress = read_progress(root, disk.id)
     code = DONE
     if disk.state == "drained":
         lines = _drained_lines(options, path, disk, progress)

@@ -26,16 +26,20 @@ async def check_room(disks: DiskSet, statuses: Sequence[DiskStatus], path: str) 
     targets = [disk for disk in statuses if disk.state == "active" and not disk.fault and disk.path != path]
     rooms = {disk.file_system: _room_of(disk, statuses[0]) for disk in targets}
     folders = {disk.root: disk for disk in (disks.first, *disks.further)}
-    own, others, largest = 0, 0, 0
+    own = 0
+    others = 0
+    largest = 0
     for disk in statuses:
         if disk.path in folders and not disk.fault and (disk.path == path or disk.state == "draining"):
             content = await _measure(folders[disk.path])
             needed = 0 if disk.file_system in rooms else content.total  # there, each move frees its space
             if disk.path == path:
-                own, largest = needed, content.largest
+                own = needed
+                largest = content.largest
             else:
                 others += needed
-    room, remedy = sum(rooms.values()), "add a disk or delete objects"
+    room = sum(rooms.values())
+    remedy = "add a disk or delete objects"
     if own and own + others > room:
         drains = f", other drains need {format_bytes(others)}" if others else ""
         raise CommandFailed(

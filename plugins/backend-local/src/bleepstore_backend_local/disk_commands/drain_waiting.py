@@ -82,7 +82,8 @@ class DrainWatcher:
         if state not in ("draining", "drained"):
             cause = "forgotten" if state is None else "added again"
             raise CommandFailed(f"{self._path}: the drain is cancelled, because the disk was {cause}")
-        progress, now = read_progress(self._root, self._id), time.monotonic()
+        progress = read_progress(self._root, self._id)
+        now = time.monotonic()
         if progress.steps != self._progress.steps:
             self._worked_at = now
         if not progress.waiting:

@@ -85,17 +85,16 @@ async def _give_up(options: Namespace, root: Path, dead: Sequence[ListedDisk], l
     disks = read_list(root)
     missing = missing_disks(root, disks)
     _check_missing(options, dead, missing)
-    ids, line = {disk.id for disk in dead}, Line()
+    ids = {disk.id for disk in dead}
+    line = Line()
     async with options.open_store(shared=True) as services:
         search = LossSearch(services, _remaining(root, disks, missing), lost)
         async with line.ticking(lambda: f"looked for {counted(search.checked, 'file')}"):
             await search.run()
     others = [disk for disk in disks if disk.id in missing.keys() - ids]
     if others and _losses(lost):
-        paths, also = (
-            ", ".join(disk.path for disk in others),
-            " ".join(f"--also {shlex.quote(disk.path)}" for disk in others),
-        )
+        paths = ", ".join(disk.path for disk in others)
+        also = " ".join(f"--also {shlex.quote(disk.path)}" for disk in others)
         raise CommandFailed(
             f"{paths}: is missing too, so it is not known which objects are lost: mount it, or give it up at "
             f"the same time with {also}"
@@ -149,7 +148,8 @@ async def _record(options: Namespace, lost: LostObjects) -> None:
 
 def _losses(lost: LostObjects) -> str:
     """A text such as ``3 objects and parts of 1 unfinished upload``. It is empty if nothing is lost."""
-    objects, uploads = lost.count(uploads=False), lost.count(uploads=True)
+    objects = lost.count(uploads=False)
+    uploads = lost.count(uploads=True)
     texts = (counted(objects, "object"), f"parts of {counted(uploads, 'unfinished upload')}")
     return " and ".join(text for text, number in zip(texts, (objects, uploads), strict=True) if number)
 

@@ -28,7 +28,8 @@ def run(options: Namespace) -> int:
     with opened_root(options) as root:
         disks = asyncio.run(statuses(root))
     total = {measure.name: int(measure.value) for measure in space_measures(disks)}
-    size, free = total["disk_bytes"], total["disk_free_bytes"]
+    size = total["disk_bytes"]
+    free = total["disk_free_bytes"]
     waiting = _waiting_drains(root)
     if options.json:
         listed = [{**_as_json(disk), "waiting": waiting.get(disk.path)} for disk in disks]

@@ -67,7 +67,8 @@ class LossSearch:
     async def run(self) -> None:
         """Fill ``lost``. Raises OSError, MetadataUnavailable, and CommandFailed if a node does not answer."""
         await self._services.metadata.current()
-        unchecked, suspects = list[Blob](), list[Blob]()
+        unchecked = list[Blob]()
+        suspects = list[Blob]()
         async for blob in self._services.metadata.blobs():
             if self._services.storage.keeps(blob.name):
                 unchecked.append(blob)
@@ -83,7 +84,8 @@ class LossSearch:
         """Look for the files again after their rows were read: they may have been deleted or moved."""
         if not suspects:
             return
-        metadata, absent = self._services.metadata, set[str]()
+        metadata = self._services.metadata
+        absent = set[str]()
         with metadata.reading():
             holders = await metadata.holders(sorted({blob.name for blob in suspects}))
             for start in range(0, len(suspects), LOOKUPS):
@@ -101,7 +103,9 @@ class LossSearch:
         return absent
 
     async def _on_no_node(self, blobs: Sequence[Blob]) -> list[Blob]:
-        storage, waiting, absent = self._services.storage, iter(blobs), list[Blob]()
+        storage = self._services.storage
+        waiting = iter(blobs)
+        absent = list[Blob]()
 
         async def ask() -> None:
             for blob in waiting:

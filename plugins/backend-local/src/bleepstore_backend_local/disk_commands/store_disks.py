@@ -104,7 +104,8 @@ def as_owner(root: Path) -> Iterator[None]:
         raise CommandFailed(
             f"{root}: belongs to another user: run this as the user of the server, or as root"
         )
-    own_group, own_groups = os.getegid(), os.getgroups()
+    own_group = os.getegid()
+    own_groups = os.getgroups()
     os.setgroups(_groups_of(user, group))
     os.setegid(group)
     os.seteuid(user)

@@ -51,7 +51,8 @@ class Chooser:
         self._first = disks.spaces[disks.first]
         self._active = [disks.spaces[disk] for disk in disks.active()]
         self._allowed = [space for space in self._active if space.disk not in excluded]
-        self._size, self._needed = size, space_for(size)
+        self._size = size
+        self._needed = space_for(size)
         self._is_move = is_move
         self._database = disks.database_file_system
         self._left_free = disks.left_free
@@ -70,7 +71,8 @@ class Chooser:
         return choice
 
     def _usual_choice(self) -> Choice | None:
-        now, promised = monotonic(), self._promised()
+        now = monotonic()
+        promised = self._promised()
         usual = [
             (choice, usage)
             for choice, usage in self._with_room()
@@ -116,7 +118,8 @@ class Chooser:
             return kept_for_database(usage.size) if usage.file_system == self._database else 0
         if is_last:
             return least_for_database(usage.size)
-        needed, kept = needed_by_database(usage.size), kept_for_database(usage.size)
+        needed = needed_by_database(usage.size)
+        kept = kept_for_database(usage.size)
         first.was_short = usage.free < needed or (first.was_short and usage.free < 2 * kept)
         return kept if first.was_short or self._is_move else needed + MIB
 
@@ -130,7 +133,8 @@ class Chooser:
 
     def _refusal(self) -> StorageFault:
         for space in self._active:
-            usage, reason = space.usage, space.obstacle or space.write_fault
+            usage = space.usage
+            reason = space.obstacle or space.write_fault
             if usage is None and space in self._allowed:
                 reason = reason or HANGS
             if reason and (usage is None or space.is_missing or usage.free >= self._needed):

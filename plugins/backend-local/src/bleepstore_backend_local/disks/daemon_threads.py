@@ -21,7 +21,9 @@ class _DaemonPool(ThreadPoolExecutor):
 
     def __init__(self, max_workers: int, thread_name_prefix: str) -> None:
         super().__init__(max_workers)
-        self._name, self._limit, self._started = thread_name_prefix, max_workers, 0
+        self._name = thread_name_prefix
+        self._limit = max_workers
+        self._started = 0
         self._calls = queue.SimpleQueue[Callable[[], object] | None]()
         self._idle = deque[None]()
         """One item for each thread that waits for a call. A deque is faster than a semaphore."""

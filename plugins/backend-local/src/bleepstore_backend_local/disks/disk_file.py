@@ -135,7 +135,8 @@ class DiskFile(LocalStaged):
             if end > self._allocated and end - self._measured >= PIECE:
                 self._require(len(data))
             super()._write(data)
-        self.stored, self.refused = end, b""
+        self.stored = end
+        self.refused = b""
 
     def _publish(self) -> None:
         with self._refusals():

@@ -64,7 +64,8 @@ class DiskProbe:
 def measure(folder: str, state: DiskState) -> DiskStatus:
     """The status of a disk that is mounted. Call it in a thread."""
     try:
-        disk, device = os.statvfs(folder), Path(folder).stat().st_dev
+        disk = os.statvfs(folder)
+        device = Path(folder).stat().st_dev
     except OSError as error:
         return DiskStatus(path=folder, state=state, fault=f"cannot be read ({error.strerror})")
     return DiskStatus(

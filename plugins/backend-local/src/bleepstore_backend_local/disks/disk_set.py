@@ -101,7 +101,8 @@ class DiskSet:
             self._list_file = list_file
 
     def _load(self, text: bytes | None) -> None:
-        self.listed, self._text = parse(self.first.root, text), text
+        self.listed = parse(self.first.root, text)
+        self._text = text
         self.further = [disk for disk in map(self._disk, self.listed[1:]) if disk.state != "drained"]
         self.version += 1
 
@@ -155,7 +156,8 @@ class DiskSet:
 
     async def _open_quickly(self, blob: Blob, start: int, length: int | None) -> LocalReader:
         """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
-        disk, reader = self._places.get(blob.name), None
+        disk = self._places.get(blob.name)
+        reader = None
         if disk is not None and disk in self.further:
             reader = await self._batches.read(disk, blob, start, length)
         if disk is None or reader is None:

@@ -33,7 +33,8 @@ class FileSearch:
         self, disks: Sequence[FurtherDisk], likely: FurtherDisk | None = None
     ) -> tuple[FurtherDisk, LocalReader]:
         """The first disk that opens the file, and its reader. Raises StorageFault."""
-        self._disks, timer = disks, None
+        self._disks = disks
+        timer = None
         try:
             if likely is not None and likely in disks and self._ask(likely):
                 timer = self._loop.call_later(HEAD_START, self._ask_all)

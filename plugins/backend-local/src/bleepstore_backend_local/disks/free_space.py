@@ -55,7 +55,8 @@ class Usage:
 
 def usage_of(file: int | str) -> Usage:
     """Measure the file system of a descriptor or path. Raises OSError."""
-    began, disk = monotonic(), os.statvfs(file)
+    began = monotonic()
+    disk = os.statvfs(file)
     return Usage(
         file_system=os.stat(file).st_dev,  # noqa: PTH116 - also a descriptor
         size=disk.f_blocks * disk.f_frsize,
@@ -162,7 +163,8 @@ class DiskSpace:
     def note_success(self) -> None:
         if self.write_fault:
             log.warning("the disk %s can be written again", self.disk.root)
-            self.write_fault, self.avoided_until = "", -math.inf
+            self.write_fault = ""
+            self.avoided_until = -math.inf
 
 
 class DiskSpaces(dict[BlobFolder, DiskSpace]):

@@ -38,7 +38,8 @@ CLOSE_PATIENCE = 1.0
 """Seconds that a stop waits for reads, and for the freeing of large files."""
 MARK_AGE = 1.0
 """Seconds for which a check of the mark is enough for reads that find their file."""
-HANGS, HANGS_FOR_WRITES = "does not answer", "does not answer writes"
+HANGS = "does not answer"
+HANGS_FOR_WRITES = "does not answer writes"
 
 log = logging.getLogger("bleepstore.local")
 
@@ -52,7 +53,8 @@ class DiskMissing(DiskUnavailable):
     def __init__(self, disk: str, reason: str) -> None:
         super().__init__(f"the disk {disk} {reason}")
         self.add_note(str(self))
-        self.path, self.reason = disk, reason
+        self.path = disk
+        self.reason = reason
 
 
 class DiskRetired(Unavailable):
@@ -65,7 +67,8 @@ class FurtherDisk(BlobFolder):
         self.id = listed.id
         self.state: DiskState = listed.state
         self.journal = first.journal
-        self.direct_size, self.direct_on_btrfs = first.direct_size, first.direct_on_btrfs
+        self.direct_size = first.direct_size
+        self.direct_on_btrfs = first.direct_on_btrfs
         self._mark = Mark(store=store_id, disk=listed.id, root=str(absolute(first.root)))
         self._first = first
         self._mark_fault = ""
@@ -249,7 +252,8 @@ class FurtherDisk(BlobFolder):
         reader = FurtherReader.open(path, blob, start, length, from_disk=from_disk)
         if reader.has_whole_span:
             reader.release()  # saves a second switch to a thread
-        reader.disk, reader.threads = self.root, self._reads
+        reader.disk = self.root
+        reader.threads = self._reads
         return reader
 
     def create(self, path: str) -> int:

@@ -30,7 +30,8 @@ async def names(disks: DiskSet, endings: range) -> Collection[str]:
 
 
 def _names_on(endings: range, disk: BlobFolder) -> list[str]:
-    listed, folder = inventory.names(Path(disk.root), endings, sparse=disk.sparse), _absolute(disk)
+    listed = inventory.names(Path(disk.root), endings, sparse=disk.sparse)
+    folder = _absolute(disk)
     return [f"{folder}/{name}" if "/" in name else name for name in listed]
 
 

@@ -59,7 +59,9 @@ class WatchedThreads:
         self.hangs = False
         self._threads = DaemonThreads(count, "bleepstore-disk", spare=1)
         self._tick = timeout / TICKS
-        self._error, self._progress, self._changed = error, progress, changed
+        self._error = error
+        self._progress = progress
+        self._changed = changed
         self._lock = threading.RLock()
         self._settled = threading.Condition(self._lock)
         self._waiting: set[_Call] = set()
@@ -146,7 +148,8 @@ class WatchedThreads:
 
     def _watch(self) -> None:
         """Runs while there are calls."""
-        seen, silent = (0, 0), 0
+        seen = (0, 0)
+        silent = 0
         while True:
             is_closed = self._closed.wait(self._tick)
             progress = self._progress()

@@ -37,7 +37,8 @@ class MovableBlob(StagedBlob):
     def __init__(self, disks: DiskSet, file: DiskFile, size: int | None, label: bytes | None) -> None:
         self.name = file.name
         self._disks = disks
-        self._size, self._label = size, label
+        self._size = size
+        self._label = label
         self._file = file
         self._files = [file]
         """All files of this write, because a move can be cancelled at any step."""

@@ -24,7 +24,8 @@ async def absent_files(store: LocalBackend, blobs: Sequence[Blob]) -> tuple[list
 
     The names must be valid. A file that moves between disks is found. Raises StorageFault.
     """
-    absent, failures = list[Blob](), list[StorageFault]()
+    absent = list[Blob]()
+    failures = list[StorageFault]()
     for start in range(0, len(blobs), LOOKUPS):
         batch = blobs[start : start + LOOKUPS]
         answers, faults = await store.visit(partial(files_on, batch))

@@ -39,7 +39,9 @@ log = logging.getLogger("bleepstore.local")
 class DiskWatch:
     def __init__(self, services: Services, store: LocalBackend, directory: Path) -> None:
         """``directory`` contains the database. Raises StorageFault."""
-        self._services, self._store, self._directory = services, store, directory
+        self._services = services
+        self._store = store
+        self._directory = directory
         self._record = StampRecord.load(directory)
         self._saved = self._record.encode()
         self._is_search_due = store.last_stop != self._layout() or bool(self._record.unchecked)
@@ -54,7 +56,8 @@ class DiskWatch:
         self._round: asyncio.Task[None] | None = None
         self._searching: asyncio.Task[None] | None = None
         self._search = LostFileSearch(services, store)
-        self._search_began, self._search_fault = 0.0, ""
+        self._search_began = 0.0
+        self._search_fault = ""
         with contextlib.suppress(OSError):  # another process of this server may have had the writer role
             (directory / STOPPED).unlink()
 
@@ -118,7 +121,8 @@ class DiskWatch:
             self._searching.cancel()
 
     async def _compare_and_raise(self) -> None:
-        disks, record = self._disks(), self._record
+        disks = self._disks()
+        record = self._record
         record.stamps = {id: number for id, number in record.stamps.items() if id in disks}
         record.unchecked = {id: is_older for id, is_older in record.unchecked.items() if id in disks}
         present = {id: disk for id, disk in disks.items() if id not in self._missing}
@@ -212,7 +216,8 @@ class DiskWatch:
             if not (is_outage or self._record.unchecked):
                 self._record.unchecked[ROOT] = False
         else:
-            self._is_search_due, self._search_fault = False, ""
+            self._is_search_due = False
+            self._search_fault = ""
             self._record.unchecked.clear()
 
     async def close(self) -> None:

@@ -19,14 +19,16 @@ BATCH = 20_000
 
 class LostFileSearch:
     def __init__(self, services: Services, store: LocalBackend) -> None:
-        self._services, self._store = services, store
+        self._services = services
+        self._store = store
         self._lost: list[str] = []
         self.checked = 0
         """Files that were looked up until now."""
 
     async def run(self) -> None:
         """Raises MetadataUnavailable, and StorageFault if a disk does not answer."""
-        pacer, batch = Pacer.of(self._services), list[Blob]()
+        pacer = Pacer.of(self._services)
+        batch = list[Blob]()
         async for blob in self._services.metadata.blobs():
             if is_blob_name(blob.name):
                 batch.append(blob)

@@ -32,7 +32,8 @@ def read_stamp(folder: str) -> Stamp:
     """The cache of the system answers, so a disk can stay spun down. Raises OSError."""
     try:
         with Path(folder, STAMP).open("rb") as file:
-            text, changed = file.read(18).strip(), os.fstat(file.fileno()).st_ctime_ns
+            text = file.read(18).strip()
+            changed = os.fstat(file.fileno()).st_ctime_ns
     except OSError as error:
         if error.errno not in (errno.ENOENT, errno.EIO, errno.EACCES):
             raise

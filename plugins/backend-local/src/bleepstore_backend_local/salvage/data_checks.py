@@ -36,7 +36,9 @@ class Unproven(Exception):
 
 class DataChecks:
     def __init__(self, rows: Import, files: SourceFiles) -> None:
-        self._rows, self._db, self._files = rows, rows.database, files
+        self._rows = rows
+        self._db = rows.database
+        self._files = files
         self._brought: list[str] = []
         """The files of the row that is being checked."""
         self._db.execute("CREATE TABLE work.rejected (blob TEXT PRIMARY KEY)")
@@ -66,11 +68,14 @@ class DataChecks:
 
     def _in_batches(self, table: str, key: str) -> Iterator[Row]:
         """All rows of a table, which may be changed in between."""
-        names, after, values = key.split(", "), "", list[object]()
+        names = key.split(", ")
+        after = ""
+        values = list[object]()
         while batch := list(
             self._rows.select(f"SELECT * FROM {table} {after} ORDER BY {key} LIMIT {BATCH}", *values)
         ):
-            after, values = f"WHERE ({key}) > ({', '.join('?' * len(names))})", [batch[-1][n] for n in names]
+            after = f"WHERE ({key}) > ({', '.join('?' * len(names))})"
+            values = [batch[-1][n] for n in names]
             yield from batch
 
     def _reject(self, row: Row, subject: str, reason: object) -> None:
@@ -190,7 +195,8 @@ class DataChecks:
         """Compare the parts of a version with its size and its ETag. Raises Unproven."""
         query = "SELECT * FROM parts WHERE list = ? ORDER BY number"
         parts = list(self._rows.select(query, row["segments"])) if row["parts"] else []
-        numbers, size = [part["number"] for part in parts], sum(part["size"] for part in parts)
+        numbers = [part["number"] for part in parts]
+        size = sum(part["size"] for part in parts)
         is_complete = numbers == list(range(1, min(row["parts"], len(parts) + 1) + 1)) and size == row["size"]
         has_etag = is_complete and _etag_of_parts([part["etag"] for part in parts]) == row["etag"]
         if row["segments"] in self._shared_lists and not is_plain and not has_etag:
@@ -237,7 +243,8 @@ class DataChecks:
         return md5.hexdigest()
 
     def _pieces(self, span: Row) -> Iterator[bytes]:
-        start, end = span["offset"], span["offset"] + span["length"]
+        start = span["offset"]
+        end = span["offset"] + span["length"]
         if span["inline"]:
             yield self._inline(span["blob"])[start:end]
             return
@@ -262,7 +269,8 @@ class DataChecks:
     def _check_upload(self, upload: Row) -> None:
         """Keep the parts of an unfinished upload that are intact. Its client can send the others again."""
         self._brought.clear()
-        attributes, number = load_attributes(upload["attributes"]), upload["segments"]
+        attributes = load_attributes(upload["attributes"])
+        number = upload["segments"]
         try:
             is_plain = self._is_plain(attributes)
             if self._rows.exists("segments WHERE list = ? AND start IS NOT NULL", number):

@@ -71,7 +71,9 @@ class FileExaminer:
         plain_until: float,
     ) -> None:
         """``secrets``: the unwrapped data keys. ``plain_until``: nothing was encrypted before this time."""
-        self._database, self._files, self._secrets = database, files, secrets
+        self._database = database
+        self._files = files
+        self._secrets = secrets
         self._data_keys = {key.id: key for key in data_keys}
         self._contexts = [None, *(context for (context,) in database.execute(_CONTEXTS) if context)]
         self._plain_until = plain_until
@@ -112,7 +114,8 @@ class FileExaminer:
         return max(times) < self._plain_until
 
     def _with_encryption(self, opened: _Opened, encryption: Encryption) -> Examined:
-        size, id = plain_size(opened.size), encryption.data_key
+        size = plain_size(opened.size)
+        id = encryption.data_key
         if size is None or encryption.cipher != CIPHER:
             raise Unusable("it is encrypted in an unknown format")
         if encryption.algorithm != SSE_C and id not in self._data_keys:
@@ -136,7 +139,8 @@ class FileExaminer:
 
     def _decrypted(self, opened: _Opened, candidates: Iterable[Encryption]) -> Examined | None:
         """Try each key. The tag of the first block shows a wrong one."""
-        size, last = plain_size(opened.size), (opened.size - 1) // STORED_BLOCK
+        size = plain_size(opened.size)
+        last = (opened.size - 1) // STORED_BLOCK
         for encryption in candidates:
             if size is None or (secret := self._secrets.get(encryption.data_key or "")) is None:
                 continue

@@ -27,9 +27,11 @@ class FoundBucket:
     """A new bucket of the first account. An existing one might be public, or have another owner."""
 
     def __init__(self, rows: Import, settings: Settings, accounts: Accounts) -> None:
-        self._db, self._now = rows.database, time.time_ns() // 1_000_000
+        self._db = rows.database
+        self._now = time.time_ns() // 1_000_000
         self.name = _free_name(rows, settings)
-        self._id, self._owner = self._next_seq(), _first_account(rows, settings, accounts)
+        self._id = self._next_seq()
+        self._owner = _first_account(rows, settings, accounts)
         region = "us-east-1" if settings.server.region == ANY_REGION else settings.server.region
         self._db.execute(
             "INSERT INTO buckets (id, name, owner, region, created) VALUES (?, ?, ?, ?, ?)",
@@ -42,7 +44,8 @@ class FoundBucket:
 
     def add(self, key: str, blobs: Sequence[Examined]) -> None:
         """Add an object that consists of these blobs."""
-        first, seq = blobs[0], self._next_seq()
+        first = blobs[0]
+        seq = self._next_seq()
         content_type = DEFAULT_TYPE if first.file.label is None else first.file.label.content_type
         attributes = Attributes(headers={"content-type": content_type}, encryption=first.encryption)
         if first.encryption is not None:

@@ -50,9 +50,11 @@ def plan_objects(files: Sequence[FoundFile], unusable: Collection[str]) -> list[
             joined.append(_Joined([file]))
     for parts in uploads.values():
         joined += _join(parts, unusable)
-    objects, taken = [], set[tuple[str, str]]()
+    objects = []
+    taken = set[tuple[str, str]]()
     for members, prefix in sorted(joined, key=lambda one: max(file.name for file in one.files), reverse=True):
-        name, label = members[0].name, members[0].label
+        name = members[0].name
+        label = members[0].label
         if all(file.has_row for file in members):
             continue
         key = name

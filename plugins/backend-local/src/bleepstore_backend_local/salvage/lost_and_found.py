@@ -86,7 +86,8 @@ def _unusable(file: FoundFile, reason: Unusable) -> Finding:
 
 
 def _notes(key: str, blobs: Sequence[Examined]) -> Iterator[str]:
-    first, label = blobs[0], blobs[0].file.label
+    first = blobs[0]
+    label = blobs[0].file.label
     yield "its name is unknown" if label is None else "its row is missing, and its file had this name"
     if label is not None and not key.endswith(f"{label.bucket}/{label.key}"):
         yield f"the whole name is {label.bucket}/{label.key}"

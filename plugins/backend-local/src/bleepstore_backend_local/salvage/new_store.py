@@ -36,7 +36,8 @@ from bleepstore_backend_local.salvage.server_configuration import ServerConfigur
 from bleepstore_backend_local.salvage.source_files import SourceFiles
 from bleepstore_backend_local.salvage.url_backup import FOLDER
 
-UNFINISHED, WORK = f"unfinished-{DATABASE}", "unfinished-salvage.db"
+UNFINISHED = f"unfinished-{DATABASE}"
+WORK = "unfinished-salvage.db"
 SALVAGE_LOSS = Problem(
     kind="salvage-loss",
     severity="critical",

@@ -17,7 +17,9 @@ KINDS = (DAMAGE, LOST, OLDER, CHANGED, FOUND)
 
 class SalvageReport:
     def __init__(self, file: TextIO, *, as_json: bool) -> None:
-        self._file, self._as_json, self._line = file, as_json, Line()
+        self._file = file
+        self._as_json = as_json
+        self._line = Line()
         self.counts = Counter(dict.fromkeys(KINDS, 0))
 
     @property

@@ -37,7 +37,8 @@ class ServerConfiguration(NamedTuple):
         sections["metadata.sqlite"] = replace(sections["metadata.sqlite"], path=folder / DATABASE)
         sections["storage.local"] = replace(sections["storage.local"], root_dir=folder / OBJECTS)
         metadata = replace(self.settings.metadata, engine="sqlite", durability="relaxed")
-        settings, secrets = replace(self.settings, metadata=metadata, sections=sections), {}
+        settings = replace(self.settings, metadata=metadata, sections=sections)
+        secrets = {}
         async with self.open_store(settings=settings, create=True) as services:
             assert services.objects.keyring is not None
             for key in data_keys:

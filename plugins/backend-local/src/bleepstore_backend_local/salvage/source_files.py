@@ -31,8 +31,11 @@ class SourceFiles:
         download: Callable[[str, int], None] | None = None,
     ) -> None:
         """All paths are folders with ``blobs/``. ``elsewhere``: where files may be that ``own`` lacks."""
-        self.own, self._download = own, download
-        self._backup, self._targets, self._elsewhere = backup, targets, elsewhere
+        self.own = own
+        self._download = download
+        self._backup = backup
+        self._targets = targets
+        self._elsewhere = elsewhere
         self._by_device = {target.stat().st_dev: target for target in reversed(targets)}
 
     def _places(self, name: str, roots: Sequence[Path]) -> Iterator[Path]:

@@ -36,7 +36,8 @@ FOLDER = "downloaded-backup"
 @contextlib.contextmanager
 def with_backup_at_url(old: OldStore, options: Namespace) -> Iterator[OldStore]:
     """Raises CommandFailed, and the errors of ``failures``."""
-    folder, stack = options.new / FOLDER, contextlib.AsyncExitStack()
+    folder = options.new / FOLDER
+    stack = contextlib.AsyncExitStack()
     check_apart(options.backup, options.new)
     is_kept = False
     with asyncio.Runner() as runner:  # a salvage itself has no event loop

@@ -27,7 +27,8 @@ async def file_jobs(visitor: Visitor) -> dict[str, Json | None] | None:
 def file_values(jobs: dict[str, Json | None] | None) -> dict[str, Any]:
     """The values for ``backups/files.html``."""
     recent = {name: job for name, job in (jobs or {}).items() if age(job) < RESULT_AGE}
-    search, copy = recent.get("search"), recent.get("copy")
+    search = recent.get("search")
+    copy = recent.get("copy")
     rows = search["result"]["states"] if search and search["result"] else ()
     states = [row | {name: parsed_time(row[name]) for name in ("modified", "backup_time")} for row in rows]
     return {
@@ -62,8 +63,11 @@ async def search(visitor: Visitor) -> Response:
 async def copy(visitor: Visitor) -> Response:
     """``existing``: ``replace`` or ``keep`` after the question, and ``ask`` for the question of a folder."""
     form = await visitor.form()
-    bucket, key, existing = form.get("bucket", ""), form.get("key", ""), form.get("existing", "")
-    number, is_folder = _number(form.get("number", "")), key[-1:] in ("", "/")
+    bucket = form.get("bucket", "")
+    key = form.get("key", "")
+    existing = form.get("existing", "")
+    number = _number(form.get("number", ""))
+    is_folder = key[-1:] in ("", "/")
     stem, extension = posixpath.splitext(key)
     new_key = None if is_folder or number is None else f"{stem} (backup {number}){extension}"
     is_answered = existing == "replace" or (existing == "keep" and new_key is not None)

@@ -22,7 +22,8 @@ def shown_job(job: Json | None) -> Json | None:
     """The job with ``is_busy``, and with the members that the script follows."""
     if job is None:
         return None
-    is_busy, progress = job["state"] in BUSY, job["progress"] or {}
+    is_busy = job["state"] in BUSY
+    progress = job["progress"] or {}
     return {
         **job,
         "is_busy": is_busy,
@@ -48,7 +49,9 @@ def followed(job: Json) -> Json:
 def _progress_text(progress: Json) -> str:
     if not progress:
         return "Starting."
-    step, done, total = progress["step"], progress["done"], progress["total"]
+    step = progress["step"]
+    done = progress["done"]
+    total = progress["total"]
     if step == "send":
         return f"{format_bytes(done)} sent"
     if step == "search":

@@ -37,7 +37,8 @@ def serve(convert: Callable[[bytes], bytes], max_seconds: float) -> None:
             try:
                 is_converted, result = True, convert(content)
             except Exception:
-                is_converted, result = False, b""
+                is_converted = False
+                result = b""
             server.sendall(REPLY.pack(is_converted, len(result)) + result)
             del content, result
 

@@ -32,7 +32,8 @@ class ConverterPool:
     """``module`` runs in each process. ``purpose`` is for messages: ``make thumbnails``."""
 
     def __init__(self, module: str, purpose: str) -> None:
-        self._module, self._purpose = module, purpose
+        self._module = module
+        self._purpose = purpose
         self._slots = asyncio.Semaphore(MAX_PROCESSES)
         self._own_slots: WeakValueDictionary[Hashable, asyncio.Semaphore] = WeakValueDictionary()
         self._idle: dict[ConverterProcess, float] = {}

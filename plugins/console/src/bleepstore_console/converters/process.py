@@ -53,7 +53,8 @@ class ConverterProcess:
 
     async def convert(self, pieces: AsyncIterable[bytes], size: int) -> bytes | None:
         """The result for content of ``size`` bytes; ``None`` if the child refuses it."""
-        loop, sent = asyncio.get_running_loop(), 0
+        loop = asyncio.get_running_loop()
+        sent = 0
         await loop.sock_sendall(self._socket, REQUEST.pack(size))
         async for piece in pieces:
             sent += len(piece)

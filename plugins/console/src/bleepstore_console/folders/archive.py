@@ -138,7 +138,8 @@ class Archive:
             self._missing.append(f"{key}: {error.message or error.code}")
             return
         async with reply:
-            size, name = int(reply.headers.get("content-length", 0)), key.removeprefix(self._prefix)
+            size = int(reply.headers.get("content-length", 0))
+            name = key.removeprefix(self._prefix)
             if not name and not size:  # the marker of the folder itself
                 return
             if name.endswith("/") and not size:

@@ -42,7 +42,8 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
     """Name the selection and the contents of its folders, with a button that deletes them."""
     if not selection.keys and not selection.folders:
         raise ClientError(400, "NothingChosen", "Select at least one object or folder.")
-    client, bucket = visitor.client, selection.bucket
+    client = visitor.client
+    bucket = selection.bucket
     hides = bool(await hides_system_files(visitor))
     contents = await while_connected(visitor.request.receive, _contents(client, selection, hides=hides))
     folders = contents.values()
@@ -64,7 +65,8 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
 
 async def _contents(client: Client, selection: Selection, *, hides: bool) -> dict[str, Contents]:
     """The contents of each folder. Raises ClientError if there is too much to delete at once."""
-    contents, listed = {folder: Contents() for folder in selection.folders}, 0
+    contents = {folder: Contents() for folder in selection.folders}
+    listed = 0
     for folder, counts in contents.items():
         after = None
         while after != "":

@@ -61,7 +61,8 @@ async def _in_one_call(visitor: Visitor, bucket: str, prefix: str, maximum: int)
 
 
 async def _in_pages(visitor: Visitor, bucket: str, prefix: str, maximum: int) -> list[Entry] | None:
-    entries, after = list[Entry](), ""
+    entries = list[Entry]()
+    after = ""
     while len(entries) <= maximum:
         page = await visitor.client.list_objects(bucket, prefix=prefix, delimiter="/", after=after)
         listed = [Entry(folder, is_folder=True) for folder in page.folders] + [

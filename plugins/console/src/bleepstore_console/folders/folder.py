@@ -52,8 +52,10 @@ def parents(prefix: str) -> list[tuple[str, str]]:
 
 async def show(visitor: Visitor) -> Response:
     """The folder of the URL."""
-    bucket, query = visitor.bucket, visitor.query
-    prefix, key = query.get("prefix", ""), query.get("object")
+    bucket = visitor.bucket
+    query = visitor.query
+    prefix = query.get("prefix", "")
+    key = query.get("object")
     listing, panel, versions, allowed = await gather(
         _listing(visitor, bucket, prefix),
         object_panel(visitor, bucket, key),
@@ -136,7 +138,8 @@ async def delete(visitor: Visitor) -> Response:
 
 
 def _deletion_text(selection: Selection, deleted: Sequence[str]) -> str:
-    folders, keys = selection.folders, selection.keys
+    folders = selection.folders
+    keys = selection.keys
     if len(folders) + len(keys) == 1:
         what = (folders + keys)[0].removeprefix(selection.prefix) or selection.prefix
     else:

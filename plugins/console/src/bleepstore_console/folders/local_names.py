@@ -28,7 +28,9 @@ def local_part(name: str) -> str:
         return name
     stem, dot, ending = name.rpartition(".")
     if not stem or len(ending) > 16:
-        stem, dot, ending = name, "", ""
+        stem = name
+        dot = ""
+        ending = ""
     room = MAX_BYTES - len((dot + ending).encode())
     return stem.encode()[:room].decode(errors="ignore") + dot + ending
 
@@ -51,7 +53,8 @@ class LocalNames:
 
     def folder(self, prefix: str) -> str:
         """The path of a folder. It ends with a slash, as the prefix does."""
-        known, path = "", ""
+        known = ""
+        path = ""
         for name in prefix.split("/")[:-1]:
             known += name + "/"
             if known not in self._folders:

@@ -101,7 +101,8 @@ def _pairs(form: FormData) -> list[tuple[str, str]]:
 
 def _route(action: str, change: Change) -> Route:
     async def answer(visitor: Visitor) -> Response:
-        bucket, key = visitor.bucket, visitor.query.get("object", "")
+        bucket = visitor.bucket
+        key = visitor.query.get("object", "")
         if visitor.request.method != "POST":  # the page of a failed change was reloaded by its address
             return RedirectResponse(panel_address(visitor, bucket), 303)
         if not key:  # the path of a request would be that of the bucket

@@ -84,7 +84,8 @@ class Search:
 
     async def parts(self, client: Client, after: str, seconds: float) -> tuple[list[Found], str | None]:
         """The parts that come within some seconds, joined to at most :data:`SHOWN` objects."""
-        found, end = list[Found](), monotonic() + seconds
+        found = list[Found]()
+        end = monotonic() + seconds
         while True:
             part, following = await self.part(client, after)
             found += part

@@ -93,7 +93,8 @@ def natural(name: str) -> str:
 
 async def folder_page(visitor: Visitor, bucket: str, prefix: str) -> FolderPage:
     """The page with the open object, or else the page after the entry in the URL."""
-    after, opened = visitor.query.get("after", ""), visitor.query.get("object", "")
+    after = visitor.query.get("after", "")
+    opened = visitor.query.get("object", "")
     order = Order.of(visitor.query, visitor.session.notes)
     notes = visitor.session.notes
     is_known_as_large = (after or opened) and notes.get(LARGE_FOLDER) == (bucket, prefix)
@@ -109,7 +110,8 @@ async def folder_page(visitor: Visitor, bucket: str, prefix: str) -> FolderPage:
     start = _start(keys, prefix, order, after)
     if opened in keys and not start <= (position := keys.index(opened)) < start + PAGE:
         start = position - position % PAGE
-    shown, objects = entries[start : start + PAGE], [entry for entry in entries if not entry.is_folder]
+    shown = entries[start : start + PAGE]
+    objects = [entry for entry in entries if not entry.is_folder]
     previous_key, next_key = _neighbours([entry.key for entry in objects], opened)
     return FolderPage(
         folders=[entry.key for entry in shown if entry.is_folder],
@@ -149,7 +151,8 @@ def _start(keys: Sequence[str], prefix: str, order: Order, after: str) -> int:
     if after in keys:
         start = keys.index(after) + 1
     elif after and order.column == "name":
-        name, is_folder = natural(after[len(prefix) :]), after.endswith("/")
+        name = natural(after[len(prefix) :])
+        is_folder = after.endswith("/")
 
         def is_later(key: str) -> bool:
             if key.endswith("/") != is_folder:
@@ -165,7 +168,8 @@ def _start(keys: Sequence[str], prefix: str, order: Order, after: str) -> int:
 async def _unsorted_page(
     visitor: Visitor, bucket: str, prefix: str, after: str, opened: str, *, hides: bool | None
 ) -> FolderPage:
-    following, system_files = after, 0
+    following = after
+    system_files = 0
     for _ in range(MAX_SORTED // PAGE):  # all names that begin with ._ are in a row, and can fill many pages
         page = await visitor.client.list_objects(bucket, prefix, "/", following, limit=PAGE)
         keys = [*page.folders, *(each.key for each in page.objects)]

@@ -20,8 +20,12 @@ UTF8_NAME = 0x800
 
 def directory_record(entry: ZipInfo) -> bytes:
     """The record for a file or folder that is written."""
-    name, extra, version = entry.filename.encode(), entry.extra, entry.extract_version
-    size, packed, offset = entry.file_size, entry.compress_size, entry.header_offset
+    name = entry.filename.encode()
+    extra = entry.extra
+    version = entry.extract_version
+    size = entry.file_size
+    packed = entry.compress_size
+    offset = entry.header_offset
     if max(size, packed, offset) > MAX_SIZE:
         extra = struct.pack("<HHQQQ", 1, 24, size, packed, offset) + extra
         size = packed = offset = IN_ZIP64

@@ -49,7 +49,8 @@ class DeletedSelection(NamedTuple):
 
 
 async def show(visitor: Visitor) -> Response:
-    bucket, prefix = visitor.bucket, visitor.query.get("prefix", "")
+    bucket = visitor.bucket
+    prefix = visitor.query.get("prefix", "")
     rows = await _search(visitor.client, bucket, prefix, visitor.query.get("after", ""))
     return await visitor.page(
         "history/deleted.html",
@@ -64,7 +65,8 @@ async def show(visitor: Visitor) -> Response:
 
 async def _search(client: Client, bucket: str, prefix: str, after: str) -> Rows:
     """Read the versions below a folder, and skip the rest of each subfolder that has a deleted object."""
-    rows, end = Rows(), time.monotonic() + SEARCH_TIME
+    rows = Rows()
+    end = time.monotonic() + SEARCH_TIME
     while True:
         deleted, after = await next_deleted(client, bucket, prefix, after)
         for each in deleted:
@@ -108,7 +110,9 @@ async def restore(visitor: Visitor) -> Response:
 
 async def _restore(visitor: Visitor, selection: DeletedSelection, *, only_last: bool) -> None:
     """``only_last`` restores only the objects of the last deletion in each folder."""
-    client, bucket, earlier = visitor.client, visitor.bucket, 0
+    client = visitor.client
+    bucket = visitor.bucket
+    earlier = 0
 
     async def batches() -> AsyncIterator[list[Deleted]]:
         nonlocal earlier
@@ -133,7 +137,10 @@ async def ask_before_purge(visitor: Visitor) -> Response:
     selection = _selection(form)
 
     async def count() -> tuple[int, int, int, datetime]:
-        objects, versions, size, newest = 0, 0, 0, datetime.fromtimestamp(0, UTC)
+        objects = 0
+        versions = 0
+        size = 0
+        newest = datetime.fromtimestamp(0, UTC)
         async for batch in deleted_among(visitor.client, bucket, *selection):
             for each in batch:
                 objects, size = objects + 1, size + each.size
@@ -178,7 +185,9 @@ async def _change(
     result: str,
 ) -> str:
     """Apply an action, and return the report. Raises ClientError, with the counts, if objects are refused."""
-    done, failures, first = 0, 0, None
+    done = 0
+    failures = 0
+    first = None
     try:
         async for batch in batches:
             failed = await action(visitor.client, visitor.bucket, batch)

@@ -71,7 +71,8 @@ async def last_deletion(client: Client, bucket: str, folder: str) -> LastDeletio
 def start_of_deletion(markers: Sequence[Marker]) -> float:
     """The time of the first marker of the last deletion. ``markers``: at least one, the newest first."""
     is_exact = any(marker.time % 1 for marker in markers)  # most servers list whole seconds
-    start, written = markers[0].time, 0.0
+    start = markers[0].time
+    written = 0.0
     later: list[Marker] = []
     for burst in _bursts(markers, MIN_PAUSE if is_exact else 1.0):
         if later and not _continues(burst, later):

@@ -35,10 +35,13 @@ def read_time(text: str) -> datetime:
 
 async def show(visitor: Visitor) -> Response:
     """The folder of the URL at the time of the URL."""
-    bucket, query = visitor.bucket, visitor.query
-    prefix, time = query.get("prefix", ""), read_time(query.get("time", ""))
+    bucket = visitor.bucket
+    query = visitor.query
+    prefix = query.get("prefix", "")
+    time = read_time(query.get("time", ""))
     listing: dict[str, Any] = {"objects": [], "prefixes": []}
-    message, after = "", query.get("after", "")
+    message = ""
+    after = query.get("after", "")
     try:
         while after is not None and not (listing["objects"] or listing["prefixes"]):
             listing = await visitor.client.admin(
@@ -54,7 +57,8 @@ async def show(visitor: Visitor) -> Response:
     except ClientError as error:
         if error.status not in (400, 409, 501):  # a time before the bucket, no versions, or undo is missing
             raise
-        message, after = error.message, None
+        message = error.message
+        after = None
     return await visitor.page(
         "history/earlier.html",
         bucket=bucket,
@@ -70,8 +74,10 @@ async def show(visitor: Visitor) -> Response:
 
 async def plan(visitor: Visitor) -> Response:
     """What would change if the folder became what it was."""
-    bucket, query = visitor.bucket, visitor.query
-    prefix, time = query.get("prefix", ""), read_time(query.get("time", ""))
+    bucket = visitor.bucket
+    query = visitor.query
+    prefix = query.get("prefix", "")
+    time = read_time(query.get("time", ""))
     planned = await _undo(visitor, bucket, prefix, time, dry_run=True)
     return await visitor.page(
         "history/undo.html",
@@ -86,7 +92,8 @@ async def plan(visitor: Visitor) -> Response:
 async def undo(visitor: Visitor) -> Response:
     """Make the folder what it was. Raises ClientError if the server stopped before the end."""
     bucket, form = visitor.bucket, await visitor.form()
-    prefix, time = form.get("prefix", ""), read_time(form.get("time", ""))
+    prefix = form.get("prefix", "")
+    time = read_time(form.get("time", ""))
     return finish_undo(visitor, prefix, await _undo(visitor, bucket, prefix, time, dry_run=False))
 
 

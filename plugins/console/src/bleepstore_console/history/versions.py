@@ -15,7 +15,8 @@ SHOWN = 200
 
 async def show(visitor: Visitor) -> Response:
     """The versions of one object, the latest one first."""
-    bucket, key = visitor.bucket, visitor.query.get("key", "")
+    bucket = visitor.bucket
+    key = visitor.query.get("key", "")
     page = await visitor.client.list_versions(bucket, prefix=key, limit=SHOWN + 1)
     versions = [version for version in page.objects if version.key == key]
     prefix = key[: key.rfind("/") + 1]
@@ -34,7 +35,8 @@ async def show(visitor: Visitor) -> Response:
 async def restore(visitor: Visitor) -> Response:
     """Make an older version the latest one. It is a copy, so all versions stay."""
     bucket, form = visitor.bucket, await visitor.form()
-    key, version = form.get("key", ""), form.get("version", "")
+    key = form.get("key", "")
+    version = form.get("version", "")
     headers = Properties(await visitor.client.head_object(bucket, key, version)).encryption_headers()
     await visitor.client.copy_object(bucket, key, bucket, key, source_version=version, headers=headers)
     visitor.tell("The version was restored. It is now the latest one.")

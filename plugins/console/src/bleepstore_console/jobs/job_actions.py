@@ -69,7 +69,8 @@ def _acl(form: Form) -> JobOperation:
 
 
 def _retention(form: Form) -> JobOperation:
-    mode, bypass = form.get("mode", ""), "bypass" in form
+    mode = form.get("mode", "")
+    bypass = "bypass" in form
     if mode == "none":
         return job_requests.set_retention(None, None, bypass_governance=bypass)
     try:
@@ -165,7 +166,8 @@ def _of_lock(operation: JobOperation) -> Effect | None:
     bypass = (
         "This also shortens a retention in governance mode." if change.bypass_governance_retention else ""
     )
-    mode, until = change.retention.mode, change.retention.retain_until_date
+    mode = change.retention.mode
+    until = change.retention.retain_until_date
     if not mode or not until:
         return Effect("Remove the retention of {objects}", is_destructive=True)
     sentence = f"Lock {{objects}} until {_time(until)}, in {mode.lower()} mode"

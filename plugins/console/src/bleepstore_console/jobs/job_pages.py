@@ -16,7 +16,9 @@ from bleepstore_console.jobs.job_actions import effect_of
 from bleepstore_console.jobs.job_state import JobState
 from bleepstore_console.visitor import Visitor, screen
 
-SHOWN_JOBS, SHOWN_OBJECTS, SHOWN_FAILURES = 50, 10, 100
+SHOWN_JOBS = 50
+SHOWN_OBJECTS = 10
+SHOWN_FAILURES = 100
 _COLUMNS = ("bucket", "key", "version_id", "code", "message")
 _ID = re.compile(r"[\w-]{1,64}", re.ASCII)
 
@@ -115,8 +117,10 @@ async def _request_status(visitor: Visitor, status: str, message: str) -> Respon
 
 async def download_failures(visitor: Visitor) -> Response:
     """A manifest for ``bleepstore batch``, encoded as the server's report: a spreadsheet finds no formula."""
-    calls, job_id = job_calls(visitor), _job_id(visitor)
-    content, token = bytearray(), ""
+    calls = job_calls(visitor)
+    job_id = _job_id(visitor)
+    content = bytearray()
+    token = ""
     while True:
         tasks, token = await calls.page_of_tasks(job_id, token, failed=True)
         lines = "".join(

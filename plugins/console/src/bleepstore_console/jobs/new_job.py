@@ -99,7 +99,8 @@ async def create(visitor: Visitor) -> Response:
 
 
 async def _create(visitor: Visitor, objects: JobObjects, form: Mapping[str, str]) -> str:
-    jobs, action = job_calls(visitor), ACTIONS.get(form.get("action", ""))
+    jobs = job_calls(visitor)
+    action = ACTIONS.get(form.get("action", ""))
     if action is None:
         raise ValueError("select what the job does")
     operation = action.operation(form)

@@ -85,7 +85,8 @@ def rendered(name: str) -> ManualPage:
 
 def _add_anchors(tokens: Sequence[Token]) -> Sequence[str]:
     """Returns the texts of the headings."""
-    titles, used = [], Counter[str]()
+    titles = []
+    used = Counter[str]()
     for index, token in enumerate(tokens):
         if token.type == "heading_open":
             titles.append("".join(part.content for part in tokens[index + 1].children or ()))

@@ -17,7 +17,8 @@ MAX_PAGES = 10
 
 async def show(visitor: Visitor) -> Response:
     """``places``: what is in a folder, or the buckets. ``after``: the parameter for further places."""
-    bucket, prefix = visitor.query.get("bucket", ""), visitor.query.get("prefix", "")
+    bucket = visitor.query.get("bucket", "")
+    prefix = visitor.query.get("prefix", "")
     if not bucket:
         return JSONResponse({"places": await _buckets(visitor), "after": "", "may_write": False})
     try:
@@ -27,7 +28,8 @@ async def show(visitor: Visitor) -> Response:
         if error.code != "AccessDenied":
             raise
         own = await _own_folders(visitor, bucket)
-        prefixes, after = [each for _, each in own if each.startswith(prefix) and each != prefix], ""
+        prefixes = [each for _, each in own if each.startswith(prefix) and each != prefix]
+        after = ""
         is_unlisted = True
         may_write = not visitor.server.is_bleepstore or await may_upload(visitor.client, bucket, prefix)
     places = [_place(bucket, each, each[len(prefix) : -1]) for each in prefixes]
@@ -54,7 +56,8 @@ async def _own_folders(visitor: Visitor, bucket: str | None = None) -> list[tupl
 
 
 async def _folders(visitor: Visitor, bucket: str, prefix: str) -> tuple[list[str], str]:
-    folders, after = list[str](), visitor.query.get("after", "")
+    folders = list[str]()
+    after = visitor.query.get("after", "")
     for _ in range(MAX_PAGES):
         page = await visitor.client.list_objects(bucket, prefix=prefix, delimiter="/", after=after)
         folders += page.folders

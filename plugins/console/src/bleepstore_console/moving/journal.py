@@ -46,7 +46,10 @@ class Journal:
             self.size += len(self._chunks[-1])
             self._recent = []
         if self.size > MAX_JOURNAL:
-            self._chunks, self.count, self.size, self.overflowed = [], 0, 0, True
+            self._chunks = []
+            self.count = 0
+            self.size = 0
+            self.overflowed = True
 
     def groups(self) -> Iterator[list[Change]]:
         """The changes, the last group first."""

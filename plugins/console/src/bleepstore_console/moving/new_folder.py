@@ -27,7 +27,8 @@ async def create(visitor: Visitor) -> Response:
         }
         return await visitor.page("moving/ask.html", bucket=visitor.bucket, selected=(), **values)
     form = await visitor.form()
-    prefix, name = form.get("prefix", ""), entered_name(form.get("name", ""))
+    prefix = form.get("prefix", "")
+    name = entered_name(form.get("name", ""))
     folder = Location(visitor.bucket, f"{prefix}{name}/")
     check_length(folder.key)
     if not await _is_created(visitor, folder):

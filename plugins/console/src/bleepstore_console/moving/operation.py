@@ -35,7 +35,9 @@ class Failure(NamedTuple):
 class Operation(ABC):
     def __init__(self, action: str, bucket: str, target_bucket: str) -> None:
         self.id = secrets.token_urlsafe(12)
-        self.action, self.bucket, self.target_bucket = action, bucket, target_bucket
+        self.action = action
+        self.bucket = bucket
+        self.target_bucket = target_bucket
         self.state: Literal["new", "running", "asking", "ended"] = "new"
         self.total: int | None = None
         """``None`` while it is not known."""
@@ -92,7 +94,9 @@ class Operation(ABC):
         """Work until the end or the next question."""
         if self.state in ("running", "ended"):
             return
-        self.state, self.warnings, self.file_warnings = "running", [], []
+        self.state = "running"
+        self.warnings = []
+        self.file_warnings = []
         try:
             mover = Mover(client, is_bleepstore=is_bleepstore, before_part=self._check_stopped)
             if not await self._work(mover) and not self.stopped:
@@ -118,7 +122,8 @@ class Operation(ABC):
         """Refuse the work, or limit its concurrency to the room that the quotas have."""
         self._at_once = min(quota.at_once or AT_ONCE, AT_ONCE)
         if quota.refusal and not self.stopped:
-            self.stopped, self.is_refused = quota.refusal, True
+            self.stopped = quota.refusal
+            self.is_refused = True
 
     def _check_stopped(self) -> None:
         if self.stopped:

@@ -32,7 +32,9 @@ MAX_MEMORY = 64 * 1024 * 1024
 
 class Plan:
     def __init__(self, action: str, bucket: str, destination: Location) -> None:
-        self.action, self.bucket, self.destination = action, bucket, destination
+        self.action = action
+        self.bucket = bucket
+        self.destination = destination
         self.is_in_bucket = destination.bucket == bucket
         self.keys: dict[str, str] = {}
         """New keys by old key."""

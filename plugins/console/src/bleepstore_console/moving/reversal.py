@@ -27,8 +27,10 @@ class Reversal(Operation):
 
     def __init__(self, original: Operation) -> None:
         super().__init__(original.action, original.bucket, original.target_bucket)
-        self.journal, self.folders = original.journal, original.folders
-        self.total, self.page = self.journal.count, original.page
+        self.journal = original.journal
+        self.folders = original.folders
+        self.total = self.journal.count
+        self.page = original.page
         self._lost = 0
         """Replaced objects that the bucket has not kept."""
 

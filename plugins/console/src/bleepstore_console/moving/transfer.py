@@ -105,7 +105,8 @@ class Transfer(Operation):
 
     def end(self) -> None:
         super().end()
-        self.waiting, self._pages = [], None
+        self.waiting = []
+        self._pages = None
         self._numbers.clear()
         self.plan = Plan(self.action, self.bucket, self.plan.destination)
 

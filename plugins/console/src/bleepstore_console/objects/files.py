@@ -38,7 +38,8 @@ async def content(visitor: Visitor) -> Response:
 
     ``as``: one of these types, if the object's own is missing or wrong. ``snapshot``: read from this one.
     """
-    bucket, key = visitor.bucket, visitor.query.get("key", "")
+    bucket = visitor.bucket
+    key = visitor.query.get("key", "")
     if not key:  # the server would answer with a list of the bucket
         raise ClientError(400, "InvalidArgument", "The address of this page has no object.")
     headers = {name: visitor.request.headers[name] for name in ASKED if name in visitor.request.headers}

@@ -45,7 +45,9 @@ class Document:
     """``view``: parameters that links to other objects keep."""
 
     def __init__(self, bucket: str, key: str, view: dict[str, str]) -> None:
-        self._path, self._key, self._view = f"/buckets/{quote(bucket, safe='')}", key, view
+        self._path = f"/buckets/{quote(bucket, safe='')}"
+        self._key = key
+        self._view = view
         self._pictures = 0
         self._anchors = Counter[str]()
 

@@ -89,7 +89,8 @@ async def copy_in_parts(
 
 
 async def _copy_part(client: Client, source: Source, target: Location, upload: str, start: int) -> Part:
-    number, end = start // PART_SIZE + 1, min(start + PART_SIZE, source.object.size)
+    number = start // PART_SIZE + 1
+    end = min(start + PART_SIZE, source.object.size)
     headers = {**source.headers(), "x-amz-copy-source-range": f"bytes={start}-{end - 1}"}
     query = {"partNumber": str(number), "uploadId": upload}
     root = await client.document("PUT", target.path, query, headers=headers)

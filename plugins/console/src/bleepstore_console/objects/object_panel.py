@@ -47,7 +47,8 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
     """The values of the panel; without a key it is closed. An older version is shown if the URL names it."""
     if not key:
         return {"object": None}
-    client, version = visitor.client, visitor.query.get("version") or None
+    client = visitor.client
+    version = visitor.query.get("version") or None
     try:
         found = await client.head_object(bucket, key, version, {"x-amz-checksum-mode": "ENABLED"})
     except ClientError as error:

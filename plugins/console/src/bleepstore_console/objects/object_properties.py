@@ -19,7 +19,8 @@ SYSTEM_METADATA = {
 }
 """Headers that are stored with an object and can be changed, with the names that people see."""
 CHECKSUM = "x-amz-checksum-"
-LOCK_MODE, LOCK_END = "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date"
+LOCK_MODE = "x-amz-object-lock-mode"
+LOCK_END = "x-amz-object-lock-retain-until-date"
 LEGAL_HOLD = "x-amz-object-lock-legal-hold"
 REDIRECT = "x-amz-website-redirect-location"
 ENCRYPTION = "x-amz-server-side-encryption"
@@ -52,7 +53,8 @@ class Properties:
     @property
     def encryption(self) -> str:
         """Empty if the object is not encrypted."""
-        algorithm, key = self._headers.get(ENCRYPTION, ""), self._headers.get(KMS_KEY)
+        algorithm = self._headers.get(ENCRYPTION, "")
+        key = self._headers.get(KMS_KEY)
         return {"AES256": "SSE-S3", "aws:kms": "SSE-KMS"}.get(algorithm, algorithm) + (
             f", {key}" if key else ""
         )
@@ -135,7 +137,8 @@ async def read_grants(
         root = await client.document("GET", f"/{bucket}/{key}", {"acl": "", **_version(version)})
         grants = []
         for grant in root.iterfind("{*}AccessControlList/{*}Grant"):
-            uri, name = grant.findtext("{*}Grantee/{*}URI"), grant.findtext("{*}Grantee/{*}ID")
+            uri = grant.findtext("{*}Grantee/{*}URI")
+            name = grant.findtext("{*}Grantee/{*}ID")
             permission = grant.findtext("{*}Permission") or ""
             grants.append(("uri", uri, permission) if uri else ("id", name or "", permission))
         return root.findtext("{*}Owner/{*}ID") or "", grants

@@ -16,7 +16,9 @@ from bleepstore_console.objects.csv_choices import CsvChoices
 from bleepstore_console.objects.previews import Preview
 from bleepstore_console.visitor import Visitor
 
-MAX_ROWS, MAX_COLUMNS, MAX_CELL = 100, 50, 200
+MAX_ROWS = 100
+MAX_COLUMNS = 50
+MAX_CELL = 200
 MAX_ROWS_IN_WINDOW = 500
 """If the table fills the window."""
 TIMEOUT = 30
@@ -73,7 +75,8 @@ async def object_query(
 
 async def _run(visitor: Visitor, bucket: str, key: str, text: str, source: ObjectFormat) -> Query:
     rows: list[dict[str, str]] = []
-    is_cut, max_rows = False, MAX_ROWS_IN_WINDOW if visitor.query.get("full") else MAX_ROWS
+    is_cut = False
+    max_rows = MAX_ROWS_IN_WINDOW if visitor.query.get("full") else MAX_ROWS
     notes: list[str] = []
     result = visitor.client.select_object_content(bucket, key, text, source, on_note=notes.append)
     async with aclosing(result):

@@ -73,7 +73,8 @@ async def preview(
             start = await reply.read(length)
     except ClientError as error:
         return Preview("none", note=error.message)
-    stored, is_cut = start, found.size > len(start)
+    stored = start
+    is_cut = found.size > len(start)
     if found.headers.get("content-encoding", "").lower() == "gzip" and start.startswith(GZIP):
         start, is_cut = _unpacked(start, is_cut=is_cut)
     result = await shown(start, found.key, found.content_type, found.size, is_cut=is_cut, choices=choices)

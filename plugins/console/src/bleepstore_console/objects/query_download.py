@@ -54,8 +54,12 @@ class _Download(StreamingResponse):
 
 async def download(visitor: Visitor) -> Response:
     """An error before the first rows gets a page."""
-    client, bucket, query = visitor.client, visitor.bucket, visitor.query
-    key, text, extension = query.get("key", ""), query.get("sql", ""), query.get("format", "csv")
+    client = visitor.client
+    bucket = visitor.bucket
+    query = visitor.query
+    key = query.get("key", "")
+    text = query.get("sql", "")
+    extension = query.get("format", "csv")
     if extension not in MEDIA_TYPES:
         raise ClientError(400, "InvalidArgument", "The format of a result must be csv or jsonl.")
     stored, choices = await client.head_object(bucket, key), CsvChoices.of(query)
@@ -100,7 +104,8 @@ async def _batches(result: AsyncGenerator[bytes, None]) -> AsyncGenerator[list[d
         size += sum(map(len, row.values())) + CELL_MEMORY * (len(row) + 1)
         if size >= PIECE:
             yield rows
-            rows, size = [], 0
+            rows = []
+            size = 0
             await asyncio.sleep(0)
     if rows:
         yield rows

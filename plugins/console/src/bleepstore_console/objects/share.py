@@ -19,14 +19,17 @@ CLOCK_TOLERANCE = timedelta(minutes=1)
 
 async def share(visitor: Visitor) -> Response:
     """Sign a link with the keys of the visitor. It is never part of a URL of the console."""
-    bucket, endpoint = visitor.bucket, visitor.server.endpoint(visitor.request)
+    bucket = visitor.bucket
+    endpoint = visitor.server.endpoint(visitor.request)
     form = await visitor.form()
-    key, version = form.get("key", ""), form.get("version")
+    key = form.get("key", "")
+    version = form.get("version")
     seconds = next((seconds for seconds in PERIODS if str(seconds) == form.get("period")), min(PERIODS))
     query = {"versionId": version} if version else None
     link = visitor.client.presign("GET", bucket, key, endpoint=endpoint, expires=seconds, query=query)
     until = datetime.now(UTC) + timedelta(seconds=seconds)
-    warning, period = _warning(endpoint, key), PERIODS[seconds]
+    warning = _warning(endpoint, key)
+    period = PERIODS[seconds]
     if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
         until, period, warning = end, "", f"Your access key expires then. {warning}".strip()
     if visitor.wants_data():

@@ -36,7 +36,8 @@ async def indented(text: str, *, is_cut: bool) -> str | None:
     opened = False
     """Whether the last token began an object or a list."""
     async for token in in_turns(_tokens(text)):
-        mark, at = token[1], token.end()
+        mark = token[1]
+        at = token.end()
         if mark in ("}", "]"):
             depth -= 1
             parts += mark if opened else (_line(depth), mark)

@@ -90,7 +90,8 @@ async def explain(
     user = account.user(who) if account else None
     parameters, note = _with_draft(draft, account, user, arn) if draft else ({}, "")
     if parameters and not visitor.server.checks_drafts:
-        parameters, note = {}, SAVED_ONLY
+        parameters = {}
+        note = SAVED_ONLY
     result = await visitor.client.iam(
         "SimulatePrincipalPolicy",
         **{"ActionNames.member.1": action, "ResourceArns.member.1": arn},
@@ -121,7 +122,8 @@ def _with_draft(
     draft: Draft, account: AccountDetails | None, user: User | None, arn: str
 ) -> tuple[dict[str, str], str]:
     """The parameters that put the draft in the place of the saved policy, and a note about its part."""
-    place, document = draft.place, for_saving(draft.text)
+    place = draft.place
+    document = for_saving(draft.text)
     used = "The answer uses the text in the editor."
     if place.kind == "bucket":
         if arn.removeprefix("arn:aws:s3:::").partition("/")[0] == place.holder:

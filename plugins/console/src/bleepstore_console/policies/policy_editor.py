@@ -148,7 +148,8 @@ async def _check_unchanged(visitor: Visitor, editor: Editor) -> None:
 
 
 def _add_example(editor: Editor) -> None:
-    example, place = editor.examples.get(editor.form.get("example", "")), editor.form.get("example_place", "")
+    example = editor.examples.get(editor.form.get("example", ""))
+    place = editor.form.get("example_place", "")
     if example is None:
         raise ValueError("select one")
     editor.text = examples.with_example(editor.text, example, place.strip().removeprefix("s3://"))
@@ -171,7 +172,8 @@ def _title(place: PolicyPlace) -> str:
 
 
 async def _may_save_and_delete(visitor: Visitor, editor: Editor) -> tuple[bool, bool]:
-    place, account = editor.place, editor.account
+    place = editor.place
+    account = editor.account
     if place.kind == "bucket":
         may_change = "s3:PutBucketPolicy" in await rights(visitor.client, place.holder)
         return may_change, may_change

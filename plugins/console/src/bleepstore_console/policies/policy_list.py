@@ -21,7 +21,9 @@ async def show(visitor: Visitor) -> Response:
         built_in = [ManagedPolicy.of(each) async for each in listed]
     holders = [("user", user.name, user.rights) for user in account.users]
     holders += [("group", group.name, group.rights) for group in account.groups]
-    question, answer, cause = Question.of(visitor.query), None, ""
+    question = Question.of(visitor.query)
+    answer = None
+    cause = ""
     try:
         answer = await explain(visitor, account, question) if any(question) else None
     except (ClientError, ValueError) as error:

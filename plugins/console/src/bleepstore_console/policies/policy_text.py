@@ -59,7 +59,8 @@ def for_saving(text: str) -> str:
 
 def line_of_statement(text: str, number: int) -> int:
     """The line on which a statement of a valid JSON document begins; 0 if there is none."""
-    depth, name = 0, ""
+    depth = 0
+    name = ""
     for token in _TOKEN.finditer(text):
         if token[0] in "{[":
             depth += 1

@@ -92,7 +92,8 @@ async def _server_keys(client: Client) -> ServerKeys | None:
         state = (await client.admin("GET", "server")).get("encryption")
         if state is None:
             return None
-        is_disk_encrypted, names = False, ["*"]
+        is_disk_encrypted = False
+        names = ["*"]
         with suppress_error(*NO_ANSWER):
             settings = (await client.admin("GET", "configuration"))["settings"]
             is_disk_encrypted = settings["storage.encrypted_at_rest"]["value"]

@@ -19,7 +19,8 @@ DELETION_TIMEOUT = 20.0
 
 async def delete(visitor: Visitor, form: FormData) -> None:
     """Raises ClientError if the bucket still exists."""
-    client, bucket = visitor.client, visitor.bucket
+    client = visitor.client
+    bucket = visitor.bucket
     if text(form, "name") != bucket:
         raise invalid(f"The bucket was not deleted: to delete it, enter its name, {bucket}.")
     if snapshots := await count_snapshots(visitor):
@@ -35,7 +36,8 @@ async def delete(visitor: Visitor, form: FormData) -> None:
 
 
 async def _delete_with_content(visitor: Visitor) -> None:
-    client, bucket = visitor.client, visitor.bucket
+    client = visitor.client
+    bucket = visitor.bucket
     noun = "file" if await visitor.server.serves_folder(client) else "object"
     deleted = await _delete_content(client, bucket)
     try:
@@ -54,7 +56,8 @@ async def count_snapshots(visitor: Visitor) -> int:
 
 
 async def _delete_content(client: Client, bucket: str) -> int:
-    deleted, begun = 0, monotonic()
+    deleted = 0
+    begun = monotonic()
     while page := (await client.list_versions(bucket)).objects:
         failed = await client.delete_objects(bucket, [(found.key, found.version) for found in page])
         deleted += len(page) - len(failed)

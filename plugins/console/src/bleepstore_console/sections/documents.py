@@ -108,7 +108,8 @@ async def read_text(client: Client, bucket: str, document: Document) -> str:
 
 async def write_text(client: Client, bucket: str, document: Document, text: str) -> None:
     """Set a document. An empty text deletes it, if that is possible."""
-    query, body = {document.query: ""}, text.strip().encode()
+    query = {document.query: ""}
+    body = text.strip().encode()
     if not body and document.is_removable:
         reply = await client.request("DELETE", f"/{bucket}", query)
     else:

@@ -78,7 +78,8 @@ async def stored(client: Client, bucket: str) -> str:
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
     """The button that was pressed decides: one of DONE, or ``run``."""
-    button, id = text(form, "do"), text(form, "id")
+    button = text(form, "do")
+    id = text(form, "id")
     element = next((one for one in await _elements(client, bucket) if one.findtext("Id") == id), None)
     if button == "add":
         if not id or element is not None:

@@ -66,7 +66,8 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
     root = await read_element(client, bucket, LIFECYCLE)
     if root is None:
         root = Element("LifecycleConfiguration")
-    button, id = text(form, "do"), text(form, "id")
+    button = text(form, "do")
+    id = text(form, "id")
     if button == "add":
         root.append(_new_rule(form))
     else:
@@ -89,7 +90,9 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
 async def check(client: Client, bucket: str, days: int, *, disabled: bool = False) -> Check | None:
     """What the rules and the setting for deleted objects would remove. ``None``: there are none."""
     found: dict[tuple[str, str], Removal] = {}
-    checked, after, begun = 0, None, monotonic()
+    checked = 0
+    after = None
+    begun = monotonic()
     while True:
         try:
             page = await client.admin(

@@ -75,7 +75,8 @@ async def read(client: Client, bucket: str) -> Notifications:
         }
         target = next((one for one in targets if one.arn.split(":")[4:] == arn.split(":")[4:]), None)
         events = [EVENTS.get(event, event) for event in texts(element, "Event")]
-        prefix, suffix = filters.get("prefix", ""), filters.get("suffix", "")
+        prefix = filters.get("prefix", "")
+        suffix = filters.get("suffix", "")
         rules.append(ShownNotificationRule(element.findtext("Id") or "", arn, events, prefix, suffix, target))
     return Notifications(rules, targets, EVENTS)
 

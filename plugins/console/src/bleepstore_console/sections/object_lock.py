@@ -32,7 +32,8 @@ async def read(client: Client, bucket: str) -> Lock:
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
     """Turn object lock on, or set the default retention."""
-    mode, rule = text(form, "mode"), None
+    mode = text(form, "mode")
+    rule = None
     if mode in MODES:
         unit = "Years" if text(form, "unit") == "Years" else "Days"
         time = number(form, "time", "Time")

@@ -48,7 +48,8 @@ async def read(client: Client, bucket: str) -> Replication:
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
     """Change the rules as the pressed button asks. All buttons except ``add`` need the ``id`` of a rule."""
-    button, id = text(form, "do"), str(form.get("id", ""))
+    button = text(form, "do")
+    id = str(form.get("id", ""))
     if button not in DONE:
         raise invalid("Nothing was changed: the form has no action.")
     rules = ReplicationRules(await read_element(client, bucket, REPLICATION))
@@ -79,7 +80,8 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
 
 
 def _add(rules: ReplicationRules, form: FormData) -> ReplicationRule:
-    target, prefix = destination(form), key_part(form, "prefix")
+    target = destination(form)
+    prefix = key_part(form, "prefix")
     if (existing := rules.find(target, prefix)) is not None:
         raise invalid(f"The rule {existing.id} already copies these objects to {target}. Edit it instead.")
     return rules.add(target, prefix)

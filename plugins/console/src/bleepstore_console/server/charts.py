@@ -89,7 +89,8 @@ class History:
         round_up: Callable[[int], int],
     ) -> Chart:
         sums = [sum(step[each.field] for each in series) for step in self._steps]
-        highest, width = max(sums), 100 / len(sums)
+        highest = max(sums)
+        width = 100 / len(sums)
         top = round_up(highest)
         bars = [
             Bar(
@@ -111,7 +112,8 @@ class History:
 
 
 def _stack(heights: Mapping[str, float]) -> Sequence[Part]:
-    parts, y = [], 100.0
+    parts = []
+    y = 100.0
     for field, height in heights.items():
         if height:
             shown = max(height, MIN_HEIGHT)

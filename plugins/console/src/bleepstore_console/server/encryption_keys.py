@@ -48,7 +48,9 @@ async def continue_count(visitor: Visitor) -> Response:
 
 
 async def _count(visitor: Visitor, counted: Count, seconds: float) -> Count:
-    versions, after, end = counted.versions.copy(), counted.after, monotonic() + seconds
+    versions = counted.versions.copy()
+    after = counted.after
+    end = monotonic() + seconds
     while after is not None:
         reply = await visitor.client.admin("GET", "encryption", "outdated", **after)
         versions.update(reply["counts"])

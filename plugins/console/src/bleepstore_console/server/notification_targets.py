@@ -64,7 +64,8 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
         name: target[name] and datetime.fromisoformat(target[name]) for name in ("answered", "failing_since")
     }
     type_name = TYPES.get(target["type"], target["type"])
-    lag, answer = format_duration(target["lag_seconds"]), _without_html(target["answer"] or "")
+    lag = format_duration(target["lag_seconds"])
+    answer = _without_html(target["answer"] or "")
     return {**target, **times, "type": type_name, "lag": lag, "answer": answer}
 
 

@@ -70,7 +70,8 @@ class Sessions:
         """Begin a session. ``name``: the same for all keys of a person."""
         if name not in self._people:
             self._people[name] = Person(name, Allowance(self._activity))
-        person, token = self._people[name], secrets.token_urlsafe(32)
+        person = self._people[name]
+        token = secrets.token_urlsafe(32)
         if len(person.sessions) >= MAX_OWN_SESSIONS:
             self._close_oldest(person)
         elif len(self._sessions) >= MAX_SESSIONS:

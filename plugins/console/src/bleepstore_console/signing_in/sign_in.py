@@ -60,7 +60,8 @@ async def sign_in(request: Request) -> Response:
         return page(request, error.message, error.status)
     except ClientDisconnect:
         return Response(status_code=400)
-    access_key, secret_key = str(form.get("access_key", "")).strip(), str(form.get("secret_key", ""))
+    access_key = str(form.get("access_key", "")).strip()
+    secret_key = str(form.get("secret_key", ""))
     keys = server.default_keys() if "default" in form else (access_key, Secret(secret_key.strip()))
     if keys is None or not all(keys):
         return page(request, "Enter both keys.", 400, access_key)

@@ -50,7 +50,8 @@ async def _form_page(
 async def create(visitor: Visitor) -> Response:
     """Make the fork, and open it if it is finished and has no warnings."""
     path, form = _forks_path(visitor), await visitor.form()
-    name, snapshot = form.get("name", "").strip(), form.get("snapshot", "")
+    name = form.get("name", "").strip()
+    snapshot = form.get("snapshot", "")
     try:
         fork = await visitor.client.admin("POST", *path, content={"name": name, "snapshot": snapshot or None})
     except ClientError as error:

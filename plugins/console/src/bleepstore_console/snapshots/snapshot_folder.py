@@ -19,11 +19,13 @@ from bleepstore_console.visitor import Visitor, screen
 
 async def show(visitor: Visitor) -> Response:
     """A page of the folder, in the order of S3. The list of snapshots shows an unfinished one."""
-    bucket, prefix = visitor.bucket, visitor.query.get("prefix", "")
+    bucket = visitor.bucket
+    prefix = visitor.query.get("prefix", "")
     snapshot = await get_snapshot(visitor)
     if not snapshot.is_ready:
         return RedirectResponse(address(f"/buckets/{bucket}/snapshots"), 303)
-    after, headers = visitor.query.get("after", ""), snapshot_header(visitor, snapshot.version)
+    after = visitor.query.get("after", "")
+    headers = snapshot_header(visitor, snapshot.version)
     page = await visitor.client.list_objects(bucket, prefix, "/", after, PAGE, headers)
     return await visitor.page(
         "snapshots/snapshot_folder.html",
@@ -65,7 +67,8 @@ async def restore(visitor: Visitor) -> Response:
 
 
 async def _restore(visitor: Visitor, prefix: str, *, dry_run: bool) -> dict[str, Any]:
-    path, content = snapshot_path(visitor), {"prefix": prefix, "dry_run": dry_run}
+    path = snapshot_path(visitor)
+    content = {"prefix": prefix, "dry_run": dry_run}
     if not visitor.server.has_feature("undo"):
         raise ClientError(404, "NotFound", "This server cannot restore snapshots: it lacks the feature undo.")
     return await visitor.client.admin("POST", *path, "restore", content=content)

@@ -23,7 +23,8 @@ from bleepstore_console.visitor import Visitor, screen
 async def show(visitor: Visitor, *, problem: ClientError | None = None, entered: str = "") -> Response:
     """The snapshots, the newest first. ``problem``: why none was taken with the name ``entered``."""
     check_server(visitor)
-    snapshots, refusal = list[BucketCopy](), None
+    snapshots = list[BucketCopy]()
+    refusal = None
     try:
         reply = await visitor.client.admin("GET", "buckets", visitor.bucket, "snapshots")
         snapshots = [BucketCopy.of(snapshot) for snapshot in reversed(reply["snapshots"])]

@@ -42,12 +42,14 @@ async def thumbnail(visitor: Visitor) -> Response:
 
 
 async def _thumbnail(visitor: Visitor) -> Response:
-    query, cached = visitor.query, visitor.request.headers.get("if-none-match")
+    query = visitor.query
+    cached = visitor.request.headers.get("if-none-match")
     condition = {"if-none-match": cached} if cached else {}
     pool: ConverterPool = visitor.request.app.state.thumbnails
     reply = await visitor.client.get_object(visitor.bucket, query.get("key", ""), None, condition)
     async with reply:
-        etag, length = reply.headers.get("etag", ""), reply.headers.get("content-length", "")
+        etag = reply.headers.get("etag", "")
+        length = reply.headers.get("content-length", "")
         headers = REVALIDATED | ({"etag": etag} if etag else {})
         if reply.status == 304:
             return Response(status_code=304, headers=headers)

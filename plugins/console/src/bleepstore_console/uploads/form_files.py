@@ -19,7 +19,8 @@ from bleepstore_console.forms import form_type, slices
 
 ESCAPED = (("%22", '"'), ("%0D", "\r"), ("%0A", "\n"))
 """The characters that browsers escape in names."""
-FILE_END, FORM_END = "file end", "form end"
+FILE_END = "file end"
+FORM_END = "form end"
 
 
 def damaged_form() -> ClientError:

@@ -105,7 +105,8 @@ async def _continuable(client: Client, bucket: str, upload: Upload) -> Sequence[
     """The state of an upload, if the console has begun it."""
     query = {"uploadId": upload.id, "max-parts": "1"}
     async with await client.request("GET", f"/{bucket}/{upload.key}", query) as reply:
-        date, size = reply.headers.get(META + DATE, ""), reply.headers.get(META + SIZE, "")
+        date = reply.headers.get(META + DATE, "")
+        size = reply.headers.get(META + SIZE, "")
     if not _DATE.fullmatch(date) or not _NUMBER.fullmatch(size):  # any client can write metadata
         return ()
     parts = await _stored_parts(client, bucket, upload.key, upload.id, int(size))
@@ -121,7 +122,8 @@ async def _stored_parts(client: Client, bucket: str, key: str, upload: str, size
 
 async def show(visitor: Visitor) -> Response:
     """The unfinished uploads of a folder, as a page or as the part of a page."""
-    bucket, prefix = visitor.bucket, visitor.query.get("prefix", "")
+    bucket = visitor.bucket
+    prefix = visitor.query.get("prefix", "")
     values = {
         "bucket": bucket,
         "prefix": prefix,
@@ -134,7 +136,8 @@ async def show(visitor: Visitor) -> Response:
 
 def _file(visitor: Visitor) -> tuple[int, str]:
     """The size and the date of the file in the query."""
-    size, date = visitor.query.get("size", ""), date_of(visitor)
+    size = visitor.query.get("size", "")
+    date = date_of(visitor)
     if not _NUMBER.fullmatch(size) or date is None:
         raise ClientError(400, "InvalidArgument", "The query needs the size and the date of the file.")
     return int(size), date
@@ -146,7 +149,8 @@ async def begin(visitor: Visitor) -> Response:
     The reply has ``key`` if the file gets another key.
     If the object may be this file, the reply has only ``existing``, the checksum of the object.
     """
-    bucket, key = visitor.bucket, visitor.query.get("key", "")
+    bucket = visitor.bucket
+    key = visitor.query.get("key", "")
     size, date = _file(visitor)
     target = await choose_target(visitor, bucket, key, {f"{CHECKSUM}mode": "ENABLED"})
     if found := target.found:
@@ -176,7 +180,8 @@ def _plan(upload: str, size: int, parts: Mapping[int, Part], changes: Mapping[st
 
 async def put_part(visitor: Visitor) -> Response:
     """Store a part. Returns its ETag."""
-    bucket, query = visitor.bucket, visitor.query
+    bucket = visitor.bucket
+    query = visitor.query
     number = query.get("number", "")
     if not _NUMBER.fullmatch(number):
         raise ClientError(400, "InvalidArgument", "The query needs the number of the part.")
@@ -192,8 +197,10 @@ async def put_part(visitor: Visitor) -> Response:
 
 async def complete(visitor: Visitor) -> Response:
     """Create the object from the parts that the script has sent or compared."""
-    bucket, query = visitor.bucket, visitor.query
-    key, upload = query.get("key", ""), query.get("upload", "")
+    bucket = visitor.bucket
+    query = visitor.query
+    key = query.get("key", "")
+    upload = query.get("upload", "")
     size, _ = _file(visitor)
     parts = await _sent_parts(visitor, size)
     if len(parts) != len(expected_parts(size)):
@@ -241,7 +248,8 @@ async def _sent_parts(visitor: Visitor, size: int) -> dict[int, Part]:
 
 async def discard(visitor: Visitor) -> Response:
     """Remove an upload and its parts."""
-    bucket, query = visitor.bucket, visitor.query
+    bucket = visitor.bucket
+    query = visitor.query
     with suppress_error(404):
         await visitor.client.abort_upload(bucket, query.get("key", ""), query.get("upload", ""))
     if visitor.wants_data():

@@ -64,7 +64,8 @@ async def exact_target(
     visitor: Visitor, bucket: str, key: str, headers: dict[str, str] | None = None
 ) -> Target:
     """An object is replaced only if the query has ``replace``, and the visitor may read it."""
-    found, is_hidden = None, True
+    found = None
+    is_hidden = True
     with suppress_error(403):
         with suppress_error(400, 404):  # an object with a customer's key is refused with 400
             found = await visitor.client.head_object(bucket, key, headers=headers)

@@ -34,7 +34,8 @@ async def put(visitor: Visitor) -> Response:
 
     The reply has ``unchanged`` if the object is this file, and ``key`` if the file has got another key.
     """
-    bucket, key = visitor.bucket, visitor.query.get("key", "")
+    bucket = visitor.bucket
+    key = visitor.query.get("key", "")
 
     async def store(body: AsyncIterator[bytes], length: int) -> Response | None:
         target = await choose_target(visitor, bucket, key)
@@ -55,7 +56,8 @@ async def put(visitor: Visitor) -> Response:
 
 async def put_form(visitor: Visitor) -> Response:
     """Store the files of a form, in the order in which they arrive."""
-    bucket, prefix = visitor.bucket, visitor.query.get("prefix", "")
+    bucket = visitor.bucket
+    prefix = visitor.query.get("prefix", "")
     stored: list[str] = []
     refused: list[tuple[str, str]] = []
     renamed = 0
@@ -82,7 +84,8 @@ async def put_form(visitor: Visitor) -> Response:
 
 async def _store(visitor: Visitor, bucket: str, key: str, file: FormFile) -> str:
     """Store a file whose size is known only at its end, and return its key. Two parts can be in memory."""
-    client, headers = visitor.client, object_headers(visitor, key, file.content_type)
+    client = visitor.client
+    headers = object_headers(visitor, key, file.content_type)
     target = await choose_target(visitor, bucket, key)
     if target.found is not None:
         raise target.name_is_taken()
@@ -114,7 +117,8 @@ async def _in_parts(pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
 
     The later parts are larger, because an upload has at most 10,000.
     """
-    part, count = bytearray(), 0
+    part = bytearray()
+    count = 0
     async for piece in pieces:
         part += piece
         size = MIN_PART_SIZE * (1 + count // 1000)

@@ -33,7 +33,8 @@ class ManagedPolicy:
 
     @classmethod
     def of(cls, element: Element) -> ManagedPolicy:
-        name, arn = element.findtext("{*}PolicyName", ""), element.findtext("{*}Arn", "")
+        name = element.findtext("{*}PolicyName", "")
+        arn = element.findtext("{*}Arn", "")
         return cls(name, arn, element.findtext("{*}Configured") == "true")
 
 
@@ -74,7 +75,8 @@ class AccountDetails:
 
 async def read_account(client: Client) -> AccountDetails:
     """Raises ClientError."""
-    account, marker = AccountDetails(), dict[str, str]()
+    account = AccountDetails()
+    marker = dict[str, str]()
     while True:
         page = await client.iam("GetAccountAuthorizationDetails", **_KINDS, **marker)
         account.users += [read_user(each) async for each in in_turns(page.findall("{*}UserDetailList/*"))]

@@ -18,13 +18,16 @@ async def add_rights(
 
     ``rights`` can be the ARN of a policy. ``replaces`` names an inline policy that is then deleted.
     """
-    rights, place = form.get("rights", ""), form.get("bucket", "").strip()
+    rights = form.get("rights", "")
+    place = form.get("bucket", "").strip()
     if not rights.startswith("arn:"):
-        (action, parameters), text = call_to_grant(rights, place), str(NamedRights(rights, place))
+        (action, parameters) = call_to_grant(rights, place)
+        text = str(NamedRights(rights, place))
     elif place:
         raise ValueError("a policy names its buckets itself, so leave the bucket empty")
     else:
-        action, parameters = "AttachUserPolicy", {"PolicyArn": rights}
+        action = "AttachUserPolicy"
+        parameters = {"PolicyArn": rights}
         text = f"the policy {rights.rpartition('/')[2]}"
     await client.iam(action.replace("User", kind), **{f"{kind}Name": name}, **parameters)
     if (old := form.get("replaces")) and old != parameters.get("PolicyName"):

@@ -68,7 +68,9 @@ async def add(visitor: Visitor) -> Response:
 async def change_member(visitor: Visitor) -> Response:
     """Add a user to a group or remove one. The panel of a user sends ``from=user``."""
     form = await visitor.form()
-    user, name, is_added = form.get("user", ""), form.get("group", ""), form.get("action") != "remove"
+    user = form.get("user", "")
+    name = form.get("group", "")
+    is_added = form.get("action") != "remove"
     try:
         await _check_editable(visitor, name)
         action = "AddUserToGroup" if is_added else "RemoveUserFromGroup"
@@ -85,7 +87,9 @@ async def change_member(visitor: Visitor) -> Response:
 async def change_rights(visitor: Visitor) -> Response:
     """Give a group more rights, or take one away."""
     form = await visitor.form()
-    name, action, value = form.get("group", ""), form.get("action", ""), form.get("value", "")
+    name = form.get("group", "")
+    action = form.get("action", "")
+    value = form.get("value", "")
     try:
         await _check_editable(visitor, name)
         if action in REMOVALS:

@@ -46,7 +46,8 @@ class NewKey:
 
 def key_options(form: Mapping[str, str]) -> dict[str, str]:
     """The parameters of AddAccessKey for the fields that are not empty. Raises ValueError."""
-    rights, place = form.get("key_rights", ""), form.get("key_bucket", "").strip()
+    rights = form.get("key_rights", "")
+    place = form.get("key_bucket", "").strip()
     document = form.get("policy", "").strip()
     if rights and document:
         raise ValueError("select rights or enter a policy document, not both")
@@ -90,7 +91,8 @@ async def show_next(
 ) -> Response:
     """Redirect to the page of a new key. The secret is in no URL. ``granted``: the rights of a new user."""
     element = next(created.iterfind("{*}AccessKey"))
-    key, generated = read_key(element), element.findtext("{*}SecretAccessKey") or ""
+    key = read_key(element)
+    generated = element.findtext("{*}SecretAccessKey") or ""
     named = [granted, *key.named] if granted else key.named
     visitor.session.notes[NEW_KEY] = NewKey(
         user=element.findtext("{*}UserName") or "",
@@ -115,7 +117,8 @@ async def _own_folders(visitor: Visitor, access_key: str, secret_key: Secret) ->
 async def change_key(visitor: Visitor) -> Response:
     """Create a key, or enable, disable or delete one."""
     form = await visitor.form()
-    name, access_key = form.get("user", ""), form.get("key", "")
+    name = form.get("user", "")
+    access_key = form.get("key", "")
     named = {"UserName": name} if name else {}
     match form.get("action"):
         case "create":

@@ -29,13 +29,15 @@ OPPOSITES = {"AttachUserPolicy": "DetachUserPolicy", "PutUserPolicy": "DeleteUse
 async def add(visitor: Visitor) -> Response:
     """Create a user with rights and a key. If a step is refused, the user is deleted again."""
     form, client = await visitor.form(), visitor.client
-    name, place = form.get("name", "").strip(), form.get("bucket", "").strip()
+    name = form.get("name", "").strip()
+    place = form.get("bucket", "").strip()
     rights = NamedRights(form["rights"], place) if form.get("rights") else None
     result = "The user was not created"
     try:
         if place and rights is None:
             raise ValueError(f"select the rights that the user has in {place}")
-        grant, options = rights and call_to_grant(*rights), key_options(form)
+        grant = rights and call_to_grant(*rights)
+        options = key_options(form)
         boundary = {"PermissionsBoundary": form["boundary"]} if form.get("boundary") else {}
         await client.iam("CreateUser", UserName=name, **boundary)
     except (ClientError, ValueError) as error:
@@ -63,7 +65,8 @@ async def grant(visitor: Visitor) -> Response:
     form = await visitor.form()
     name = form.get("user", "")
     if form.get("action") in REMOVALS:
-        action, value = form["action"], form.get("value", "")
+        action = form["action"]
+        value = form.get("value", "")
         await visitor.client.iam(action, UserName=name, **{REMOVALS[action]: value})
         is_group = action == "RemoveUserFromGroup"
         visitor.tell(

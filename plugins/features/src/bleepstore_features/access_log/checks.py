@@ -21,7 +21,8 @@ GRANTS = ("FULL_CONTROL", "READ", "WRITE")
 
 
 async def check(x: Exchange, requested: BucketLoggingStatus) -> BucketLoggingStatus | None:
-    source, observer = x.loaded_bucket, x.services.shared.get(Observer)
+    source = x.loaded_bucket
+    observer = x.services.shared.get(Observer)
     if observer is not None and LOGGING in source.documents:
         await observer.collector.find_target(source)  # the old target receives the line of this request
     enabled = requested.logging_enabled
@@ -32,7 +33,8 @@ async def check(x: Exchange, requested: BucketLoggingStatus) -> BucketLoggingSta
         raise S3Error("NotImplemented", message)
     form = enabled.target_object_key_format
     if form is not None:
-        simple, partitioned = form.simple_prefix, form.partitioned_prefix
+        simple = form.simple_prefix
+        partitioned = form.partitioned_prefix
         if (simple is None) == (partitioned is None):
             raise S3Error("MalformedXML")
         if partitioned is not None and partitioned.partition_date_source not in (None, *DATE_SOURCES):

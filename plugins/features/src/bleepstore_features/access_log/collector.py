@@ -78,7 +78,8 @@ class Collector:
             log.exception("lines of access logs were not written")
             self._services.problems.record(LINES_DROPPED)
         finally:
-            self._writing, self._is_in_thread = None, False
+            self._writing = None
+            self._is_in_thread = False
         if self._waiting:
             self._writing = asyncio.create_task(self._write_soon(), name="access log")
 
@@ -132,9 +133,11 @@ class Collector:
 
     def _take(self) -> tuple[list[Line], dict[str, Any], int]:
         """The waiting lines whose target is known, the targets, and how many lines were dropped."""
-        waiting, dropped = self._waiting, self._dropped
+        waiting = self._waiting
+        dropped = self._dropped
         self._waiting, self._sizes, self._dropped = [], Counter(), 0
-        taken, targets = [], {}
+        taken = []
+        targets = {}
         for at, of, text in waiting:
             if isinstance(of, str) or of.id not in self._targets:
                 dropped += 1

@@ -125,7 +125,8 @@ def encode(lines: Sequence[Line], targets: Mapping[str, Any]) -> bytes:
 
 def read(path: Path) -> tuple[list[Line], dict[str, Any]]:
     """The lines of a file in order of time, and their targets. Raises OSError."""
-    lines, targets = [], {}
+    lines = []
+    targets = {}
     with path.open(encoding="utf-8", errors="replace") as file:
         for row in file:
             try:
@@ -167,8 +168,10 @@ class RefusedLogs:
 
     def add(self, name: str, lines: Sequence[Line], target: Mapping[str, Any]) -> int:
         """Keep the lines of one target from the full file ``name``. Returns how many lines were dropped."""
-        digest, owner = lines[0].target, sha256(target["owner"].encode()).hexdigest()[:16]
-        path, data = self._folder / f"{owner}.{digest}.{name}", encode(lines, {digest: target})
+        digest = lines[0].target
+        owner = sha256(target["owner"].encode()).hexdigest()[:16]
+        path = self._folder / f"{owner}.{digest}.{name}"
+        data = encode(lines, {digest: target})
         self._folder.mkdir(mode=0o700, exist_ok=True)
         path.write_bytes(data)
         self._sizes[path] = max(len(data), BLOCK)

@@ -62,7 +62,8 @@ class Observer:
 
     def __call__(self, reply: EndedReply) -> None:
         x = reply.exchange
-        bucket, source = x.bucket, x.source
+        bucket = x.bucket
+        source = x.source
         if bucket is None:
             # The request has not loaded its bucket, for example because of a wrong signature.
             if x.bucket_name is None or x.error == "NoSuchBucket":
@@ -98,7 +99,8 @@ class Observer:
 
 async def _deliver(services: Services) -> None:
     """Lines of an earlier run are delivered at once, and new lines at the end of their interval."""
-    interval, due_at = services.settings.bucket_logging.interval / 1000, monotonic()
+    interval = services.settings.bucket_logging.interval / 1000
+    due_at = monotonic()
     while not await has_files(services, FOLDER):
         if due_at <= monotonic():
             due_at = monotonic() + interval

@@ -30,12 +30,14 @@ class Target:
 
     def __init__(self, bucket: str, owner: str, region: str, enabled: LoggingEnabled) -> None:
         """``bucket``, ``owner`` and ``region`` describe the bucket that is logged."""
-        self.bucket, self.owner = enabled.target_bucket or "", owner
+        self.bucket = enabled.target_bucket or ""
+        self.owner = owner
         self.source = bucket
         # Policies that were written for AWS name its service for logs.
         self.caller = ServiceCaller(bucket, owner, ("s3.amazonaws.com", "logging.s3.amazonaws.com"))
         self._grants = enabled.target_grants or ()
-        self._prefix, self._by_event_time = enabled.target_prefix or "", False
+        self._prefix = enabled.target_prefix or ""
+        self._by_event_time = False
         self._days = "%Y-%m-%d"
         form = enabled.target_object_key_format
         if form is not None and form.partitioned_prefix is not None:

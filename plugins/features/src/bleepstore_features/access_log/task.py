@@ -39,11 +39,14 @@ log = logging.getLogger("bleepstore.upkeep")
 
 async def run(services: Services, due_at: float) -> None:
     """Files that are not full are delivered at ``due_at`` (monotonic), and then once in each interval."""
-    files, interval = LogFiles.of(services), services.settings.bucket_logging.interval / 1000
+    files = LogFiles.of(services)
+    interval = services.settings.bucket_logging.interval / 1000
     work = Delivery(services, await asyncio.to_thread(RefusedLogs, files))
-    retried_at, failed = services.metadata.iam_seq, False
+    retried_at = services.metadata.iam_seq
+    failed = False
     while True:
-        now, seq = time.monotonic(), services.metadata.iam_seq
+        now = time.monotonic()
+        seq = services.metadata.iam_seq
         due = now >= due_at
         if due:
             due_at = now + interval

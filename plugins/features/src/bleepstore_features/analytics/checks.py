@@ -28,7 +28,8 @@ async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:
     assert destination is not None
     if export.output_schema_version != "V_1" or destination.format != "CSV":
         raise S3Error("MalformedXML")
-    source, filter = x.loaded_bucket, ObjectFilter(requested.filter)
+    source = x.loaded_bucket
+    filter = ObjectFilter(requested.filter)
     key = export_key(destination.prefix, source.name, requested.id or "")
     await check_destination(x, destination.bucket or "", key, owner=destination.bucket_account_id)
     await author.require_listing(source, filter.prefix, versions=False)

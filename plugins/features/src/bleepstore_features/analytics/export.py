@@ -169,7 +169,9 @@ async def _measure(
     index = FilterIndex({id: analysis.filter for id, analysis in analyses.items()})
     prefixes = [analysis.filter.prefix for analysis in analyses.values()]
     prefix = common_prefix(prefixes)
-    after, last, now = ("", 0), None, services.clock()
+    after = ("", 0)
+    last = None
+    now = services.clock()
     while True:
         page = await services.metadata.aged_versions(bucket.id, prefix=prefix, after=after, limit=PAGE)
         async for row in in_turns(page):
@@ -224,7 +226,8 @@ def merge(before: bytes, today: list[list[str]]) -> bytes:
     try:
         head, *rows = csv.reader(io.StringIO(before.decode(errors="replace"))) if before else ([],)
     except csv.Error:
-        head, rows = [], []
+        head = []
+        rows = []
     if tuple(head) != COLUMNS or any(len(row) != len(COLUMNS) or row[4] not in GROUPS for row in rows):
         rows = []  # another program has written the file
     rows = [row for row in rows if row[0] != today[0][0]] + today

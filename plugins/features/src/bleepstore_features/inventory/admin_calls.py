@@ -27,7 +27,8 @@ class InventoryError(AdminError):
 async def list_inventories(call: Call) -> Json:
     """ListInventories: the configurations of all buckets, each with its last complete report."""
     page = await call.services.metadata.all_buckets(after=call.query.get("after", ""), limit=PAGE)
-    buckets, inventories = [one for one in page.entries if isinstance(one, BucketRecord)], list[Json]()
+    buckets = [one for one in page.entries if isinstance(one, BucketRecord)]
+    inventories = list[Json]()
     async for bucket in in_turns(buckets):
         if INVENTORY in bucket.documents:
             inventories += await _describe(call, bucket)

@@ -81,7 +81,8 @@ async def check(x: Exchange, requested: InventoryConfiguration) -> None:
 
 async def _authorize_reads(x: Exchange, inventory: Inventory) -> None:
     """The client must be allowed to read all that a report shows. Raises S3Error AccessDenied."""
-    author, actions = Author(x), [_READ_BY[field] for field in inventory.fields if field in _READ_BY]
+    author = Author(x)
+    actions = [_READ_BY[field] for field in inventory.fields if field in _READ_BY]
     await author.require_listing(x.loaded_bucket, inventory.prefix, versions=inventory.older)
     await author.require_objects(
         x.loaded_bucket, inventory.prefix, with_versions(*actions) if inventory.older else actions

@@ -63,7 +63,8 @@ def inventory_of(configuration: InventoryConfiguration) -> Inventory:
     """Convert a valid configuration."""
     assert configuration.destination is not None
     assert configuration.schedule is not None
-    destination, filter = configuration.destination.s3bucket_destination, configuration.filter
+    destination = configuration.destination.s3bucket_destination
+    filter = configuration.filter
     assert destination is not None
     return Inventory(
         id=configuration.id or "",

@@ -167,7 +167,8 @@ def write_files(spec: ReportSpec) -> Iterator[DataFile]:
             write(path, islice(rows, FILE_ROWS), spec.columns)
             with path.open("rb") as file:
                 digest = hashlib.file_digest(file, lambda: hashlib.md5(usedforsecurity=False))
-            size, number_of_rows = path.stat().st_size, min(count - start, FILE_ROWS)
+            size = path.stat().st_size
+            number_of_rows = min(count - start, FILE_ROWS)
             yield DataFile(name=path.name, size=size, md5=digest.hexdigest(), rows=number_of_rows)
     finally:
         database.close()

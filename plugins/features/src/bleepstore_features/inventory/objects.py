@@ -49,7 +49,8 @@ class ReportObjects:
 
     async def put_data(self, files: Sequence[tuple[Path, DataFile]]) -> Sequence[tuple[str, DataFile]]:
         """Put the data files. Returns them with their keys."""
-        name, keyed = self._services.new_id(), []
+        name = self._services.new_id()
+        keyed = []
         for path, file in files:
             key = f"{self._folder}data/{name}-{file.name}"
             await self._put(key, _read(path), "application/octet-stream")

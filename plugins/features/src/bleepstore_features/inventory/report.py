@@ -74,7 +74,8 @@ async def write_report(
     A scheduled report is named by a whole hour: AWS's tables for Athena look only for such partitions.
     """
     step = HOUR if is_scheduled else MINUTE
-    begun, started = monotonic(), services.clock()
+    begun = monotonic()
+    started = services.clock()
     if not can_write(inventory.format):
         raise ReportFailed(NEEDS_PYARROW)
     destination = await services.metadata.bucket(inventory.destination)
@@ -119,7 +120,9 @@ async def last_report(services: Services, bucket: BucketRecord, inventory: Inven
     destination = await services.metadata.bucket(inventory.destination)
     if destination is None:
         return None
-    folder, after, reports = inventory.folder(bucket.name), "", list[str]()
+    folder = inventory.folder(bucket.name)
+    after = ""
+    reports = list[str]()
     while True:
         page = await services.metadata.list_objects(
             destination.id, prefix=folder, delimiter="/", after=after, limit=PAGE
@@ -142,7 +145,8 @@ async def _format(
     services: Services, bucket: BucketRecord, inventory: Inventory, folder: Path, columns: Sequence[str]
 ) -> Sequence[DataFile]:
     """Run the program that writes the data files. Raises ReportFailed."""
-    settings, rules = services.settings, None
+    settings = services.settings
+    rules = None
     if LIFECYCLE in bucket.documents:
         rules = await services.metadata.bucket_document(bucket.id, LIFECYCLE)
     spec = ReportSpec(

@@ -79,7 +79,8 @@ class InventorySchedule(DailySchedule[Inventory]):
     ) -> AsyncIterator[tuple[str, Failure | None]]:
         services, reported = self.services, await self._reported(bucket)
         for inventory in due:
-            name, started = f"{inventory.id} of {bucket.name}", services.clock()
+            name = f"{inventory.id} of {bucket.name}"
+            started = services.clock()
             try:
                 async with self.turn:
                     services.report("inventory", f"writing report {name}")
@@ -101,7 +102,8 @@ class InventorySchedule(DailySchedule[Inventory]):
         )
 
     async def _save(self, bucket: BucketRecord, reported: dict[str, int]) -> None:
-        services, body = self.services, json.dumps(reported, sort_keys=True).encode()
+        services = self.services
+        body = json.dumps(reported, sort_keys=True).encode()
         await services.metadata.apply(
             PutBucketDocument(**services.stamp(), bucket=bucket.id, name=INVENTORY_REPORTS, body=body)
         )

@@ -69,7 +69,8 @@ class Retries:
 
     async def postpone(self, job: BatchJob, error: Exception) -> None:
         """Plan the next attempt, and show the cause in the description of the job and in the log."""
-        now, record = monotonic(), job.record
+        now = monotonic()
+        record = job.record
         wait = self._wait_of(record)
         begun = now if wait is None else wait.begun
         interval = min(max((now - begun) / 2, MIN_INTERVAL), MAX_INTERVAL)
@@ -132,11 +133,15 @@ class AccountWorker(ABC):
                     continue
                 if not await self.reads.queue(self.statuses, self.owner):
                     return
-                self.state, self.progress, delay = WAITING, None, POLL_INTERVAL
+                self.state = WAITING
+                self.progress = None
+                delay = POLL_INTERVAL
             except Exception as error:
                 if not isinstance(error, MetadataBusy | MetadataOutage):  # the engine logs these once
                     log.exception("background task %s failed for account %s", self.name, self.owner)
-                self.state, self.progress, delay = f"failed and starts again: {error}", None, RESTART_DELAY
+                self.state = f"failed and starts again: {error}"
+                self.progress = None
+                delay = RESTART_DELAY
             await asyncio.sleep(delay)
 
 

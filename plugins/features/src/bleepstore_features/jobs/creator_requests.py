@@ -111,7 +111,8 @@ class CreatorRequests:
         check_bucket_name(request.bucket)
         if request.key == "":  # the request would be about the bucket
             raise S3Error("InvalidArgument", "The key of an object cannot be empty.")
-        services, body = replace(self._services, authenticators=self._authenticators), request.body
+        services = replace(self._services, authenticators=self._authenticators)
+        body = request.body
         if task is not None:
             services = replace(services, task=task_name(self._job, task))
         path = f"/{request.bucket}" if request.key is None else f"/{request.bucket}/{quote(request.key)}"

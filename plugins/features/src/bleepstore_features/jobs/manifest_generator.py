@@ -34,7 +34,8 @@ class ManifestGenerator:
         self._generator = generator
         self._filter = conditions = generator.filter or shapes.JobManifestGeneratorFilter()
         self._names = conditions.key_name_constraint or shapes.KeyNameConstraint()
-        after, before = conditions.created_after, conditions.created_before
+        after = conditions.created_after
+        before = conditions.created_before
         self._after = None if after is None else time_of(after, "CreatedAfter")
         self._before = None if before is None else time_of(before, "CreatedBefore")
         self._tags = {(tag.key or "", tag.value or "") for tag in conditions.match_all_tags or ()}
@@ -102,8 +103,10 @@ class ManifestGenerator:
         return self._matches_entry(entry) and await self._matches_record(services, requests, entry.key)
 
     def _matches_entry(self, entry: ObjectEntry) -> bool:
-        conditions, names = self._filter, self._names
-        above, below = conditions.object_size_greater_than_bytes, conditions.object_size_less_than_bytes
+        conditions = self._filter
+        names = self._names
+        above = conditions.object_size_greater_than_bytes
+        below = conditions.object_size_less_than_bytes
         return (
             entry.key.endswith(names.match_any_suffix or "")
             and any(text in entry.key for text in names.match_any_substring or ("",))
@@ -116,7 +119,8 @@ class ManifestGenerator:
 
     async def _matches_record(self, services: Services, requests: CreatorRequests, key: str) -> bool:
         """The conditions that a listing cannot answer."""
-        conditions, encryptions = self._filter, self._filter.match_any_object_encryption
+        conditions = self._filter
+        encryptions = self._filter.match_any_object_encryption
         is_replication = conditions.eligible_for_replication or conditions.object_replication_statuses
         if not (self._tags or encryptions or is_replication):
             return True
@@ -133,7 +137,8 @@ class ManifestGenerator:
     async def _matches_replication(
         self, services: Services, bucket: BucketRecord, record: ObjectRecord
     ) -> bool:
-        reads, statuses = services.metadata.replication, self._filter.object_replication_statuses
+        reads = services.metadata.replication
+        statuses = self._filter.object_replication_statuses
         status = None if reads is None else await reads.status(bucket, record)
         if statuses and (status or "NONE") not in statuses:
             return False

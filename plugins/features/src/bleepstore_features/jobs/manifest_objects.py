@@ -67,7 +67,8 @@ async def stored_tasks(
             async for task in _csv_tasks(pieces, manifest.spec.fields or DEFAULT_FIELDS):
                 yield task
             return
-        content, values = bytearray(), 0
+        content = bytearray()
+        values = 0
         async for piece in pieces:
             content += piece
             values += sum(map(piece.count, b",[{"))
@@ -138,7 +139,8 @@ def _inventory(content: bytearray) -> tuple[str, list[str], list[tuple[str, str]
 
 async def _gunzip(pieces: AsyncIterable[bytes], name: str, md5: str) -> AsyncIterator[bytes]:
     """The content of a data file, in small pieces. Raises JobFailed if it is not the file of the report."""
-    digest, reader = hashlib.md5(usedforsecurity=False), zlib.decompressobj(wbits=31)
+    digest = hashlib.md5(usedforsecurity=False)
+    reader = zlib.decompressobj(wbits=31)
     try:
         async for piece in pieces:
             digest.update(piece)
@@ -226,7 +228,8 @@ def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
             hint = "Use commas between them" if len(cells) == 1 else "All lines need the same fields"
         raise ValueError(f"expected {len(fields)} fields, found {len(cells)}. {hint}.")
     values = dict(zip(fields, cells, strict=False))
-    bucket, version = values["Bucket"].strip(), unquote(values.get("VersionId", "").strip())
+    bucket = values["Bucket"].strip()
+    version = unquote(values.get("VersionId", "").strip())
     if not is_bucket_name(bucket):
         raise ValueError("the field Bucket is not the name of a bucket. A manifest has no title line.")
     try:

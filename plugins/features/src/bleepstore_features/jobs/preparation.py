@@ -92,14 +92,16 @@ async def _wait_for_upload(job: BatchJob) -> None:
 async def _store_tasks(job: BatchJob) -> None:
     """The only loop that drives a manifest or a listing. It takes turns by time, with or without tasks."""
     waiting: list[NewTask] = []
-    space, next_check = TaskSpace(job), monotonic() + CHECK_INTERVAL
+    space = TaskSpace(job)
+    next_check = monotonic() + CHECK_INTERVAL
     async with aclosing(_missing_tasks(job)) as tasks:
         async for task in tasks:
             if task is not None:
                 waiting.append(task)
             if len(waiting) == PAGE or monotonic() >= next_check:
                 await add_tasks(job, space, waiting)
-                waiting, next_check = [], monotonic() + CHECK_INTERVAL
+                waiting = []
+                next_check = monotonic() + CHECK_INTERVAL
             if job.pacer.is_due:
                 await job.pacer.pace()
     await add_tasks(job, space, waiting)
@@ -126,15 +128,18 @@ async def add_tasks(job: BatchJob, space: TaskSpace, tasks: list[NewTask]) -> No
 async def _missing_tasks(job: BatchJob) -> AsyncGenerator[NewTask | None, None]:
     """The tasks after those that were stored before a restart. ``None``: a step without a task."""
     source: AsyncGenerator[NewTask | None, None]
-    request, stored = job.request, job.record.total
+    request = job.request
+    stored = job.record.total
     if request.manifest is not None:
-        source, skipped = stored_tasks(job.requests, request.manifest), stored
+        source = stored_tasks(job.requests, request.manifest)
+        skipped = stored
     else:
         assert request.manifest_generator is not None
         assert request.manifest_generator.s3_job_manifest_generator is not None
         last = await job_reads(job.services).tasks(job.record.seq, after=stored - 1, limit=1)
         generator = ManifestGenerator(request.manifest_generator.s3_job_manifest_generator)
-        source, skipped = generator.tasks(job.services, job.requests, last[0].key if last else ""), 0
+        source = generator.tasks(job.services, job.requests, last[0].key if last else "")
+        skipped = 0
     async with aclosing(source):
         async for task in source:
             if task is not None and skipped:

@@ -55,7 +55,8 @@ def manifest_folder(request: CreateJobRequest, job_id: str) -> Folder | None:
     if generator is None or not generator.enable_manifest_output:
         return None
     location = generator.manifest_output_location or S3ManifestOutputLocation()
-    headers, encryption = _owner(location.expected_manifest_bucket_owner), location.manifest_encryption
+    headers = _owner(location.expected_manifest_bucket_owner)
+    encryption = location.manifest_encryption
     if encryption is not None and encryption.ssekms is not None:
         headers |= {SSE: "aws:kms", f"{SSE}-aws-kms-key-id": encryption.ssekms.key_id or ""}
     elif encryption is not None and encryption.sses3 is not None:
@@ -70,10 +71,12 @@ def _owner(account: str | None) -> dict[str, str]:
 
 async def write_report(job: BatchJob) -> None:
     """Write the report, if the job has one and a task has run. Raises JobFailed and temporary errors."""
-    report, record = job.request.report, job.record
+    report = job.request.report
+    record = job.record
     if report is None or not report.enabled or not (record.succeeded or record.failed):
         return
-    folder, results = report_folder(report, record.id), []
+    folder = report_folder(report, record.id)
+    results = []
 
     def rows(*, failed: bool) -> Callable[[], AsyncIterator[bytes]]:
         async def read() -> AsyncIterator[bytes]:
@@ -146,7 +149,8 @@ async def _put_stream(
     job: BatchJob, folder: Folder, name: str, read: Callable[[], AsyncIterator[bytes]]
 ) -> tuple[str, int, str]:
     """Store the bytes of ``read``. ``{}`` in the name becomes their MD5. Returns key, size and MD5."""
-    digest, size = hashlib.md5(usedforsecurity=False), 0
+    digest = hashlib.md5(usedforsecurity=False)
+    size = 0
     async for piece in read():
         digest.update(piece)
         size += len(piece)
@@ -161,7 +165,8 @@ async def _put_stream(
 
 
 async def _put_json(job: BatchJob, folder: Folder, manifest: Mapping[str, object]) -> str:
-    headers, body = {"content-type": "application/json"}, json.dumps(manifest, indent=2).encode()
+    headers = {"content-type": "application/json"}
+    body = json.dumps(manifest, indent=2).encode()
     return await _put(job, folder, f"{folder.prefix}manifest.json", headers, body)
 
 

@@ -53,7 +53,8 @@ async def make_room(services: Services, owner: str, request: bytes) -> None:
 
 def _surplus(jobs: list[JobSize], allowed: int) -> list[JobSize]:
     """The oldest jobs, without which the others fit. If one command cannot delete them all, the largest."""
-    excess, oldest = sum(job.size for job in jobs) - allowed, []
+    excess = sum(job.size for job in jobs) - allowed
+    oldest = []
     for job in jobs:
         if excess <= 0:
             break
@@ -80,7 +81,8 @@ class TaskSpace:
         self._left -= size
 
     async def _count(self, needed: int) -> None:
-        services, record = self._job.services, self._job.record
+        services = self._job.services
+        record = self._job.record
         limit = await account_limit(services, record.owner) + _addition(record.request)
         jobs = await job_reads(services).sizes(record.owner, open_tasks=True)
         self._left = limit - sum(job.size for job in jobs)

@@ -72,7 +72,8 @@ class BatchJob:
 
     async def apply(self, kind: Any, **fields: Any) -> None:
         """Apply a command about this job, and read the job again."""
-        services, before = self.services, progress(self.record)
+        services = self.services
+        before = progress(self.record)
         await services.metadata.apply(kind(**services.stamp(), job=self.record.seq, **fields))
         self.record = await job_reads(services).job(self.record.id) or self.record
         if WAITING in self.record.reason and progress(self.record) != before:

@@ -107,7 +107,8 @@ def _added_tags(operation: job_shapes.S3SetObjectTaggingOperation) -> TaskReques
 
 def _acl(operation: job_shapes.S3SetObjectAclOperation) -> TaskRequests:
     policy = operation.access_control_policy or job_shapes.S3AccessControlPolicy()
-    listed, canned = policy.access_control_list, policy.canned_access_control_list
+    listed = policy.access_control_list
+    canned = policy.canned_access_control_list
     if (listed is None) == (canned is None):
         raise bad_request("AccessControlPolicy needs either AccessControlList or CannedAccessControlList.")
     if listed is None:
@@ -127,7 +128,8 @@ def _acl(operation: job_shapes.S3SetObjectAclOperation) -> TaskRequests:
 
 def _retention(operation: job_shapes.S3SetObjectRetentionOperation) -> TaskRequests:
     retention = operation.retention or job_shapes.S3Retention()
-    mode, until = retention.mode, retention.retain_until_date
+    mode = retention.mode
+    until = retention.retain_until_date
     if retention.event_hold is not None or retention.event_hold_duration is not None:
         raise bad_request("This server does not support event holds.")
     if (mode, until) != (None, None) and (mode not in MODES or parse_iso_time(until or "") is None):
@@ -152,7 +154,8 @@ def _encryption(operation: job_shapes.S3UpdateObjectEncryptionOperation) -> Task
 
 
 def _restore(operation: job_shapes.S3InitiateRestoreObjectOperation) -> TaskRequests:
-    days, tier = operation.expiration_in_days, operation.glacier_job_tier or "STANDARD"
+    days = operation.expiration_in_days
+    tier = operation.glacier_job_tier or "STANDARD"
     if days is None or days < 1 or tier not in ("STANDARD", "BULK"):
         raise bad_request("ExpirationInDays must be at least 1, and GlacierJobTier STANDARD or BULK.")
     parameters = GlacierJobParameters(tier=tier.capitalize())

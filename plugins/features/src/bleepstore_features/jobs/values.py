@@ -11,7 +11,8 @@ from bleepstore.xml.job_shapes import CreateJobRequest
 
 from bleepstore_features.jobs.errors import bad_request
 
-CSV, INVENTORY = "S3BatchOperations_CSV_20180820", "S3InventoryReport_CSV_20161130"
+CSV = "S3BatchOperations_CSV_20180820"
+INVENTORY = "S3InventoryReport_CSV_20161130"
 _ARN = re.compile(r"arn:aws[a-z-]*:s3:::([^/]+)(?:/(.+))?", re.DOTALL)
 
 

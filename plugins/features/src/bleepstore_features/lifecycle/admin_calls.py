@@ -54,7 +54,9 @@ async def list_due(call: Call) -> Json:
     if call.number("disabled", 0, minimum=0, maximum=1):
         rules = Rules(rules.all + rules.disabled, day=rules.day)
     until = next_midnight(call.services.clock(), rules.day) + (days - 1) * rules.day
-    expirations, checked, last = list[Json](), 0, ""
+    expirations = list[Json]()
+    checked = 0
+    last = ""
     after = call.query.get("after", "")
     async for row, version in aged_versions(call.services.metadata, bucket, rules, after=after):
         if checked >= PAGE and row.key != last:
@@ -106,7 +108,8 @@ async def _lock(call: Call, bucket: BucketRecord, key: str, version: str | None)
     """The object lock that protects a version from the rules, if there is one."""
     if OBJECT_LOCK not in bucket.documents:
         return None
-    metadata, now = call.services.metadata, call.services.clock()
+    metadata = call.services.metadata
+    now = call.services.clock()
     record = (await metadata.object(bucket.name, key, version or "null"))[1]
     lock = None if record is None else await metadata.lock(record)
     if lock is None or not (lock.hold or (lock.until or 0) > now):

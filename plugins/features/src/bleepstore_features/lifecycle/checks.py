@@ -72,7 +72,8 @@ def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
         raise S3Error("InvalidRequest", f"The maximum size of a prefix is {MAX_PREFIX_BYTES}.")
     if len({tag.key for tag in tags}) < len(tags):
         raise S3Error("InvalidRequest", "Duplicate Tag Keys are not allowed.")
-    larger, smaller = both.object_size_greater_than, both.object_size_less_than
+    larger = both.object_size_greater_than
+    smaller = both.object_size_less_than
     if (larger or 0) < 0 or (smaller is not None and smaller <= max(larger or 0, 0)):
         raise S3Error(
             "InvalidRequest", "'ObjectSizeLessThan' has to be greater than 'ObjectSizeGreaterThan'."
@@ -91,7 +92,8 @@ def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
 
 
 def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
-    expiration, noncurrent = rule.expiration, rule.noncurrent_version_expiration
+    expiration = rule.expiration
+    noncurrent = rule.noncurrent_version_expiration
     abort = rule.abort_incomplete_multipart_upload
     if not (expiration or noncurrent or abort or rule.transitions or rule.noncurrent_version_transitions):
         raise S3Error("InvalidRequest", "At least one action needs to be specified in a rule")
@@ -103,7 +105,8 @@ def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
         _check_days(expiration.days, "'Days' for Expiration action")
         _check_date(expiration.date)
     if noncurrent is not None:
-        days, newer = noncurrent.noncurrent_days, noncurrent.newer_noncurrent_versions
+        days = noncurrent.noncurrent_days
+        newer = noncurrent.newer_noncurrent_versions
         if days is None and newer is None:
             raise S3Error("MalformedXML")
         _check_days(days, "'NoncurrentDays' for NoncurrentVersionExpiration action")
@@ -141,7 +144,8 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
 
 def _check_order(rule: LifecycleRule) -> None:
     """Raises S3Error if days and dates are mixed, or if the expiration is not after the last transition."""
-    transitions, expiration = rule.transitions, rule.expiration
+    transitions = rule.transitions
+    expiration = rule.expiration
     dated = {t.date is not None for t in transitions}
     if len(dated) > 1:
         raise _mixed("Transition", rule)

@@ -66,7 +66,8 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
 
     refuse_session(x.identity, "configure lifecycle rules")
     configuration, text = requested
-    storage, settings = x.services.storage, x.services.settings.storage
+    storage = x.services.storage
+    settings = x.services.settings.storage
     check_rules(
         configuration,
         classes=storage.capabilities.layout is Layout.OPAQUE,

@@ -218,7 +218,8 @@ class Walk:
         version = None if due.action is Action.EXPIRE else row.version or "null"
         common = self._common(row.key)
         if due.action is Action.CHANGE_CLASS:
-            name, body = "class", due.storage_class.encode()
+            name = "class"
+            body = due.storage_class.encode()
             command = PutObjectDocument(**common, version=version, seq=row.seq, name=name, body=body)
             await self._services.metadata.apply(command)
         else:
@@ -249,7 +250,8 @@ class Lifecycle:
 
     async def run(self, services: Services) -> None:
         """Check buckets whenever the day or a configuration changes. Each account has its own task."""
-        metadata, length = services.metadata, services.settings.lifecycle.day
+        metadata = services.metadata
+        length = services.settings.lifecycle.day
         checks: dict[str, asyncio.Task[None]] = {}
         try:
             while True:
@@ -279,7 +281,9 @@ class Lifecycle:
 
     async def _due(self, services: Services) -> tuple[int, dict[str, list[BucketRecord]]]:
         """The number of all buckets, and by owner those whose rules changed, or all after midnight."""
-        total, found, due = 0, set[int](), dict[str, list[BucketRecord]]()
+        total = 0
+        found = set[int]()
+        due = dict[str, list[BucketRecord]]()
         async for bucket in readable_buckets(services):
             total += 1
             if DOCUMENTS.isdisjoint(bucket.documents):
@@ -371,7 +375,8 @@ def _state(services: Services, stored: StoredRules) -> tuple[int, int]:
 async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
     """Check one bucket. Returns ``False`` if that must be repeated."""
     services.report("lifecycle", f"checking {bucket.name}")
-    problem, whole = "", True
+    problem = ""
+    whole = True
     try:
         await walk.run()
         if walk.refusal:

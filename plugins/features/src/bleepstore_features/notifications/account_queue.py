@@ -69,7 +69,8 @@ class AccountQueue:
 
     def resume(self, position: int, newest: int) -> None:
         """Begin with the stored events after ``position``, up to ``newest``."""
-        self._fetched, self._newest = position, newest
+        self._fetched = position
+        self._newest = newest
 
     def add(self, events: Sequence[Event]) -> None:
         """Add the next events of the account."""

@@ -41,7 +41,8 @@ async def list_targets(call: Call) -> Json:
 
 async def test_target(call: Call) -> Json:
     """TestEventTarget: deliver an ``s3:TestEvent`` at once, like the events if this process delivers them."""
-    name, services = call.path["target"], call.services
+    name = call.path["target"]
+    services = call.services
     target = services.settings.notifications.targets.get(name)
     if target is None:
         raise AdminError("NoSuchTarget", "No notification target has this name. See notifications.targets.")

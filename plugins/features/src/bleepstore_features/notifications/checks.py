@@ -140,7 +140,8 @@ def _is_invented(targets: Targets, configuration: TargetConfiguration) -> bool:
 
 def _target_names(targets: Targets, arns: Iterable[str]) -> dict[str, str]:
     """The names of the targets, and the ARNs of the request. Raises S3Error for unknown ARNs."""
-    names, unknown = {}, []
+    names = {}
+    unknown = []
     for arn in dict.fromkeys(arns):
         name = targets.find(arn)
         if name is None:
@@ -154,7 +155,8 @@ def _target_names(targets: Targets, arns: Iterable[str]) -> dict[str, str]:
 
 async def _test_in_turn(x: Exchange, names: dict[str, str]) -> None:
     """Test the targets when it is the account's turn. Raises S3Error SlowDown if that takes too long."""
-    tests, account = Targets.of(x.services).tests, ACCOUNT.get()
+    tests = Targets.of(x.services).tests
+    account = ACCOUNT.get()
     try:
         async with asyncio.timeout(TARGET_TIMEOUT):
             await tests.acquire(account)

@@ -23,7 +23,8 @@ async def answer_within(limit: Duration, closed: Callable[[], bool] = lambda: Fa
     continue when their caller is cancelled. None of this may stop the task that delivers messages, or keep it
     from stopping.
     """
-    task, loop = asyncio.current_task(), asyncio.get_running_loop()
+    task = asyncio.current_task()
+    loop = asyncio.get_running_loop()
     assert task is not None
     before = task.cancelling()
     timer: asyncio.TimerHandle

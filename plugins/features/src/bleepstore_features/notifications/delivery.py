@@ -202,7 +202,8 @@ class Delivery:
     async def _store_progress(self) -> None:
         positions = ((account, queue.position) for account, queue in self._queues.items())
         progress = Progress(self._read, {account: seq for account, seq in positions if seq is not None})
-        services, finished = self._services, progress.finished
+        services = self._services
+        finished = progress.finished
         if finished > self._cursor:
             command = MoveCursor(**services.stamp(), sink=self._sink, seq=finished)
             await services.metadata.apply(command)
@@ -215,7 +216,8 @@ class Delivery:
         """Deliver a message, or skip it if the message is the cause of its failures."""
         refusals = failures = 0
         backoff = Backoff(*DELAYS)
-        refused, suspect = Backoff(*REFUSED_DELAYS), Backoff(*SUSPECT_DELAYS)
+        refused = Backoff(*REFUSED_DELAYS)
+        suspect = Backoff(*SUSPECT_DELAYS)
         while refusals < REFUSALS and failures < SUSPECT_FAILURES:
             try:
                 async with self._attempts[ACCOUNT.get()]:
@@ -310,8 +312,10 @@ class Delivery:
 
     def _note_answer(self, answer: str) -> None:
         """The target works."""
-        state, now = self._state, self._services.clock()
-        state.answer, state.answered = answer, now
+        state = self._state
+        now = self._services.clock()
+        state.answer = answer
+        state.answered = now
         self._failing.mended(TARGET_FAILING, self._settings.name)
         if state.failing_since is not None:
             seconds = (now - state.failing_since) // 1000
@@ -324,8 +328,10 @@ class Delivery:
             self._retry = asyncio.Event()
 
     def _note_failure(self, error: Exception) -> None:
-        state, now = self._state, self._services.clock()
-        state.answer, state.answered = reason(error, self._settings), now
+        state = self._state
+        now = self._services.clock()
+        state.answer = reason(error, self._settings)
+        state.answered = now
         self._failing.failed(target_failing(self._settings.name, state.answer))
         if state.failing_since is None:
             state.failing_since = now

@@ -78,7 +78,9 @@ class NatsTarget(NotificationTarget):
         If no stream has the subject, wait until the server has received the message.
         """
         connection = await self._connected()
-        client, subject, body = connection.client, self._settings.subject, notification.body
+        client = connection.client
+        subject = self._settings.subject
+        body = notification.body
         limit = client.max_payload - HEADER_BYTES
         if len(body) > limit:
             raise MessageRefused(f"the message has {len(body)} bytes, and the server accepts {limit}")
@@ -121,7 +123,8 @@ class NatsTarget(NotificationTarget):
 
         Subscribers do not answer. But after a stream has answered once, silence is a failure.
         """
-        client, subject = connection.client, self._settings.subject
+        client = connection.client
+        subject = self._settings.subject
         timeout = (
             LIBRARY_TIMEOUT if self._acknowledged else min(LOOKUP_TIMEOUT, self._settings.timeout / 2000)
         )

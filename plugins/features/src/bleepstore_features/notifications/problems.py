@@ -62,7 +62,9 @@ class OrphanedRules:
         return self._problems
 
     async def _search(self, services: Services, buckets: Sequence[BucketRecord]) -> Sequence[Problem]:
-        targets, cases, arns = Targets.of(services), [], dict[int, frozenset[str]]()
+        targets = Targets.of(services)
+        cases = []
+        arns = dict[int, frozenset[str]]()
         async for bucket in in_turns(buckets):
             try:
                 document = await services.metadata.bucket_document(bucket.id, NOTIFICATION)

@@ -192,7 +192,8 @@ class TargetRules:
 
     async def _rules_of(self, event: Event) -> BucketRules | None:
         """The rules of its bucket, as they were at the time of the event."""
-        metadata, name = self._services.metadata, event.bucket
+        metadata = self._services.metadata
+        name = event.bucket
         bucket = await metadata.bucket(name)
         document: bytes | None = b""
         if bucket is not None and NOTIFICATION in bucket.documents:
@@ -210,7 +211,8 @@ class TargetRules:
         if known is not None and known.bucket == bucket and known.document == document:
             return known
         rules = await read_rules(document) if document else ()
-        name, targets = self._target.name, Targets.of(self._services)
+        name = self._target.name
+        targets = Targets.of(self._services)
         rules = tuple(rule for rule in rules if targets.find(rule.arn) == name)
         if rules and not is_source(self._services, name, bucket):
             rules = ()

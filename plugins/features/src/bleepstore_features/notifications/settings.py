@@ -37,7 +37,8 @@ class WebhookSettings:
 
     def __post_init__(self) -> None:
         """Raises ValueError. The messages do not contain the URL, which can have a password."""
-        url, token = self.url.reveal(), self.token.reveal() if self.token else ""
+        url = self.url.reveal()
+        token = self.token.reveal() if self.token else ""
         if not (_is_address(url, ("http", "https")) and url.isascii() and url.isprintable()):
             raise ValueError("url: expected an address such as https://example.com/events")
         if " " in url:

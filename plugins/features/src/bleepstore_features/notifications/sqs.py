@@ -89,7 +89,8 @@ class SqsTarget(NotificationTarget):
         try:
             self._request(operation, options)
         except ClientError as error:
-            code, text = error.response["Error"]["Code"], error.response["Error"].get("Message", "")
+            code = error.response["Error"]["Code"]
+            text = error.response["Error"].get("Message", "")
             if operation == "send_message" and code in REFUSED:
                 raise MessageRefused(f"{code}: {text}") from None
             raise ConnectionError(f"{code}: {text}") from None

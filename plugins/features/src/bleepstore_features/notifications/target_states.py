@@ -48,7 +48,8 @@ async def target_statuses(services: Services) -> Mapping[str, TargetStatus]:
     if not targets:
         return {}
     backlogs = {one.sink: one for one in await services.metadata.event_backlogs()}
-    states, now = read_states(services), services.clock()
+    states = read_states(services)
+    now = services.clock()
     statuses = {}
     for name in targets:
         backlog = backlogs.get(f"{SINK_PREFIX}{name}")

@@ -53,7 +53,8 @@ class Webhook(NotificationTarget):
 
     async def deliver(self, notification: Notification) -> None:
         """POST the message. Any status from 200 to 299 accepts it."""
-        body, text = notification.body, b""
+        body = notification.body
+        text = b""
         # The name webhook-id is that of https://www.standardwebhooks.com.
         headers = {**self._headers, "content-length": str(len(body)), "webhook-id": notification.id}
         request = Request(method="POST", target=self._path, headers=headers, body=body, is_idempotent=True)
@@ -88,14 +89,16 @@ class Webhook(NotificationTarget):
         if self._is_closed:
             raise ConnectionError("the target is closed")
         if self._has_failed and self._transport.tls is not None:
-            self._transport.tls, self._has_failed = _tls(self._settings), False
+            self._transport.tls = _tls(self._settings)
+            self._has_failed = False
             await self._transport.aclose()
         async with asyncio.timeout(None) as timeout:
             self._running.add(timeout)
             try:
                 yield
             except ClientError as error:
-                self._has_failed, cause = True, error.__cause__ or error
+                self._has_failed = True
+                cause = error.__cause__ or error
                 raise (TimeoutError("timed out") if isinstance(cause, TimeoutError) else cause) from None
             finally:
                 self._running.discard(timeout)

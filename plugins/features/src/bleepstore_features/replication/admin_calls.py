@@ -29,7 +29,8 @@ CHECK_QUERY = ("target", "prefix", "deep", "replicas", "target_only", "after")
 async def list_rules(call: Call) -> Json:
     """ListReplicationRules: the rules of all buckets."""
     page = await call.services.metadata.all_buckets(after=call.query.get("after", ""), limit=PAGE)
-    rules, last = list[Json](), None
+    rules = list[Json]()
+    last = None
     async for bucket in in_turns(page.entries):
         assert isinstance(bucket, BucketRecord)
         if len(rules) >= PAGE:

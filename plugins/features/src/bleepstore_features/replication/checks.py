@@ -86,7 +86,8 @@ def _check_storage_classes(x: Exchange, rules: Sequence[ParsedReplicationRule]) 
 
 async def _authorize(x: Exchange, rules: Sequence[ParsedReplicationRule]) -> None:
     """The client must be allowed to read and write all that the rules copy. Raises S3Error AccessDenied."""
-    author, source = Author(x), x.loaded_bucket
+    author = Author(x)
+    source = x.loaded_bucket
     targets = replication_settings(x.services.settings).targets
     async for rule in in_turns(rules):
         reads = with_versions("s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectAnnotation")
@@ -107,7 +108,8 @@ async def _authorize_writes(
     author: Author, rule: ParsedReplicationRule, destination: BucketRecord, *, is_own: bool
 ) -> None:
     """``is_own``: the buckets have the same owner. Otherwise the destination's policy allows the service."""
-    needed, changes = ["s3:ReplicateObject"], [*_CHANGES]
+    needed = ["s3:ReplicateObject"]
+    changes = [*_CHANGES]
     if rule.markers:
         needed.append("s3:ReplicateDelete")
         changes.append("s3:DeleteObject")
@@ -230,7 +232,8 @@ def _check_destination(destination: shapes.Destination, services: Services | Non
         raise invalid_argument("Invalid bucket ARN: expected arn:aws:s3:::NAME", "Bucket", arn[:300])
     if destination.storage_class is not None and not is_storage_class(destination.storage_class, services):
         raise S3Error("InvalidStorageClass", StorageClassRequested=destination.storage_class[:100])
-    translation, encryption = destination.access_control_translation, destination.encryption_configuration
+    translation = destination.access_control_translation
+    encryption = destination.encryption_configuration
     if translation is not None and translation.owner != "Destination":
         raise S3Error("MalformedXML")
     if encryption is not None and _is_enabled(encryption.use_source_multi_region_key):
@@ -241,7 +244,8 @@ def _check_destination(destination: shapes.Destination, services: Services | Non
         raise _invalid("ReplicaKmsKeyID must be specified if SseKmsEncryptedObjects tag is present.")
     if key and not (key.isascii() and key.isprintable()):
         raise invalid_argument("Invalid ReplicaKmsKeyID", "ReplicaKmsKeyID", key[:300])
-    time, metrics = destination.replication_time, destination.metrics
+    time = destination.replication_time
+    metrics = destination.metrics
     has_metrics = _is_enabled(metrics)
     if _is_enabled(time) and not has_metrics:
         raise _invalid("ReplicationTime must be specified together with enabled Metrics.")

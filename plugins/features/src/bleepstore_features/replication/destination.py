@@ -152,7 +152,8 @@ async def open_destination(services: Services, source: BucketRecord, name: str) 
             "DstBucketNotFound",
         )
     transport = AsgiTransport(partial(_call, as_service(services, caller)), scheme="https")
-    auth, region = services.settings.auth, default_region(services.settings)
+    auth = services.settings.auth
+    region = default_region(services.settings)
     client = Client(transport, auth.access_key, auth.secret_key, region, user_agent=USER_AGENT)
     # Another account could create a bucket with the same name after this one was deleted.
     return Destination(client, name, source=own, headers={"x-amz-expected-bucket-owner": bucket.owner})

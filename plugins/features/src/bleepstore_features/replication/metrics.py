@@ -65,7 +65,8 @@ class ReplicationCounts:
             self._counting.cancel()
 
     async def _count(self) -> None:
-        begun, metadata = self._clock(), self._services.metadata
+        begun = self._clock()
+        metadata = self._services.metadata
         targets = () if metadata.replication is None else await metadata.replication.targets()
         statuses: list[RuleStatus] = []
         async for bucket, name in in_turns({target.bucket: target.bucket_name for target in targets}.items()):

@@ -18,7 +18,8 @@ log = logging.getLogger("bleepstore.replication")
 
 async def wait_for_copies(services: Services, bucket: BucketRecord) -> None:
     """It does not wait for failed versions, or for targets that do not work."""
-    reads, deadline = services.metadata.replication, monotonic() + TIMEOUT
+    reads = services.metadata.replication
+    deadline = monotonic() + TIMEOUT
     while reads is not None and await _is_copying(reads, bucket.id):
         if monotonic() > deadline:
             log.warning("bucket %s is aged while its versions still wait for replication", bucket.name)

@@ -18,7 +18,8 @@ from bleepstore_features.replication.settings import replication_settings
 
 async def replication_problems(services: Services, reads: ReplicationReads) -> Sequence[Problem]:
     """The problems that are shown at once. Targets that do not work are reported to :class:`FailingWork`."""
-    metadata, configured = services.metadata, replication_settings(services.settings).targets
+    metadata = services.metadata
+    configured = replication_settings(services.settings).targets
     orphaned, failed, filling = (list[tuple[str, str]]() for _ in range(3))
     failing = list[tuple[str, TargetState]]()
     async for target in in_turns(await reads.targets()):
@@ -93,7 +94,9 @@ async def _failed_version(reads: ReplicationReads, target: TargetState) -> str:
 def _failing_targets(services: Services, failing: Sequence[tuple[str, TargetState]]) -> list[Problem]:
     """One problem for each configured target, and one for each account with targets on this server."""
     configured = replication_settings(services.settings).targets
-    remote, local, now = dict[str, list[str]](), [], services.clock()
+    remote = dict[str, list[str]]()
+    local = []
+    now = services.clock()
     since: dict[str, int] = {}
     for owner, target in failing:
         case = f"{_name(target)} is {target.state}: {target.error}"

@@ -85,7 +85,8 @@ class TargetExpiry:
 
     async def _last_expired(self, key: str) -> int:
         """Only the oldest versions count: without a newer delete marker, an older copy would be visible."""
-        now, last = self._copies.services.clock(), 0
+        now = self._copies.services.clock()
+        last = 0
         versions = await self._versions(key)
         async for number, (entry, tags) in in_turns(enumerate(versions)):
             successor = versions[number + 1][0].modified if number + 1 < len(versions) else None
@@ -110,8 +111,10 @@ class TargetExpiry:
 
     async def _versions(self, key: str) -> Sequence[tuple[VersionEntry, bytes | None]]:
         """The versions of a key with their tags, the oldest first."""
-        copies, target = self._copies, self._copies.target
-        versions, after = list[tuple[VersionEntry, bytes | None]](), ("", "")
+        copies = self._copies
+        target = self._copies.target
+        versions = list[tuple[VersionEntry, bytes | None]]()
+        after = ("", "")
         while True:
             page = await copies.services.metadata.list_versions(
                 target.bucket, prefix=key, delimiter="", after=after, limit=PAGE if versions else 16
@@ -140,9 +143,11 @@ class Comparison:
         """Raises ClientError and the errors of the engine."""
         prefixes = [rule.prefix for rule in rules.by_target[copies.target.target]]
         request = CheckRequest(common_prefix(prefixes))
-        expiry, has_more = TargetExpiry(copies), True
+        expiry = TargetExpiry(copies)
+        has_more = True
         while has_more:
-            cursor, results = replace(self._cursor), Results()
+            cursor = replace(self._cursor)
+            results = Results()
             has_more = await Merge(request, rules, copies, cursor, results).run()
             lost = [one for one in results.findings if await self._is_lost(copies, expiry, one)]
             self._queued += await queue_again(copies.services, copies.target, lost)

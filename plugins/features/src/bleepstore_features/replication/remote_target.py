@@ -74,7 +74,8 @@ class TargetKeys:
 
     def forget(self) -> None:
         """The target has refused the keys. The chain starts again, because it reads files only once."""
-        self._chain, self._expires = None, 0.0
+        self._chain = None
+        self._expires = 0.0
 
     def _ask_chain(self) -> Keys:
         """Runs in a thread, because the chain may start a process or send requests."""
@@ -206,7 +207,8 @@ class RemoteTarget:
         self._identity = None
 
     def retry_now(self) -> None:
-        self._identity, self._retry_at = None, 0.0
+        self._identity = None
+        self._retry_at = 0.0
 
     async def close_unused(self) -> None:
         if monotonic() - self._used_at > MAX_IDLE_TIME:

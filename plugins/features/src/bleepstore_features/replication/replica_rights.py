@@ -19,8 +19,10 @@ from bleepstore_features.shared.service_writes import (
     with_owner,
 )
 
-_ALLOW, _DENY = Decision.ALLOW, Decision.DENY
-_REPLICATE, _BYPASS = "s3:ReplicateObject", "s3:BypassGovernanceRetention"
+_ALLOW = Decision.ALLOW
+_DENY = Decision.DENY
+_REPLICATE = "s3:ReplicateObject"
+_BYPASS = "s3:BypassGovernanceRetention"
 
 
 async def may_accept_replicas(services: Services, caller: ServiceCaller, destination: BucketRecord) -> bool:
@@ -64,7 +66,8 @@ class _ReplicaAuthorizer(DestinationPolicies):
     """Votes on the requests that write replicas. It never abstains."""
 
     async def authorize(self, access: Access) -> Decision:
-        x, action = access.exchange, access.permission.action
+        x = access.exchange
+        action = access.permission.action
         if x.method in ("GET", "HEAD") or action == "s3:AbortMultipartUpload":
             return _ALLOW  # the server compares its copies, and removes its own parts
         assert access.bucket is not None
@@ -95,7 +98,8 @@ def _replicates(policy: Policy, access: Access) -> Decision:
         if decision is Decision.ABSTAIN and policy.decide(question, [_REPLICATE]) is _ALLOW:
             decision = _ALLOW
     else:
-        action, has_tags = _REPLICATE, "tagging" in x.query or "x-amz-tagging" in x.headers
+        action = _REPLICATE
+        has_tags = "tagging" in x.query or "x-amz-tagging" in x.headers
         decision = policy.decide(question, [action], ["s3:ReplicateTags"] if has_tags else [])
     access.rule = question.rule
     return with_owner(access, decision, action)

@@ -102,7 +102,8 @@ class ReplicaWatch:
 
     async def _local_round(self, targets: Sequence[TargetState]) -> None:
         """It also ends the refills of all targets."""
-        services, metadata = self._services, self._services.metadata
+        services = self._services
+        metadata = self._services.metadata
         configured = replication_settings(services.settings).targets
         async for target in in_turns(targets):
             with suppress(MetadataDamaged):
@@ -175,7 +176,8 @@ class ReplicaWatch:
                     await step(bucket, rules, copies)
 
     async def _probe(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
-        services, target = self._services, copies.target
+        services = self._services
+        target = copies.target
         witnesses = witnesses_of(services, target)
         await witnesses.load()
         try:
@@ -188,13 +190,15 @@ class ReplicaWatch:
             log.warning(text, target.target, bucket.name, lost.key)
             await write_refill(services, target, Refill(services.clock(), needs_comparison=True))
             witnesses.clear()
-            place, now = (target.bucket, target.target), monotonic()
+            place = (target.bucket, target.target)
+            now = monotonic()
             self._losses[place] = [*(at for at in self._losses[place] if now - at < FILL_PERIOD), now]
             self._comparisons.pop(place, None)
         await asyncio.sleep(PROBE_DELAY)
 
     async def _compare(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
-        services, target = self._services, copies.target
+        services = self._services
+        target = copies.target
         place, refill = (target.bucket, target.target), await read_refill(services, target)
         if refill is None or not refill.needs_comparison:
             return
@@ -214,8 +218,10 @@ class ReplicaWatch:
 
 async def _lost_witness(witnesses: Witnesses, rules: Rules, copies: CopyCheck) -> LedgerEntry | None:
     """A copy that is missing, and was not deleted on purpose as far as that is known. Raises ClientError."""
-    start, expiry = copies.destination.start, TargetExpiry(copies)
-    due, present = witnesses.due(), list[LedgerEntry]()
+    start = copies.destination.start
+    expiry = TargetExpiry(copies)
+    due = witnesses.due()
+    present = list[LedgerEntry]()
     while due:
         missing = [witness for witness in due if not await copies.has_copy(witness.key, witness.version)]
         present += [witness for witness in due if witness not in missing]
@@ -244,7 +250,8 @@ async def _has_run_since(destination: Destination, start: str) -> bool:
 
 async def _is_needed(witness: LedgerEntry, rules: Rules, copies: CopyCheck) -> bool:
     """Whether the source has the version, a rule covers it, and it is not being sent again."""
-    target, place = copies.target, (witness.key, witness.seq)
+    target = copies.target
+    place = (witness.key, witness.seq)
     standing = (await copies.reads.standings(target.bucket, target.target, [place])).get(place)
     if (
         standing is None

@@ -80,13 +80,16 @@ class Sender:
         self._copier = VersionCopier(services, reads, target)
         self._link = TargetLink(services, target)
         self._pacing = Pacing(settings.retry_interval / 1000)
-        self._pacer, self._catch_up = Pacer.of(services), CatchUp()
+        self._pacer = Pacer.of(services)
+        self._catch_up = CatchUp()
         self._tasks = asyncio.TaskGroup()
         self._slots = asyncio.Semaphore(settings.parallel)
         self.remote = self._link.remote
         self._shared_slots = share.local_slots if self.remote is None else share.remote_slots[target.target]
         self._walk_turn = share.walk
-        self._has_work, self._has_walk, self._reconfigured = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self._has_work = asyncio.Event()
+        self._has_walk = asyncio.Event()
+        self._reconfigured = asyncio.Event()
         self._has_walked = target.walked != ""
         """Whether the walk has left its start. If it is there again, the bucket has a new configuration."""
         self._active: set[str] = set()
@@ -152,7 +155,8 @@ class Sender:
             await self._link.record(state, error)
             if state == REFUSING and not self._link.is_connected:
                 await self._fail_one(error)
-        delay, shared = self._pacing.next_delay(state), self._link.shared_delay(error)
+        delay = self._pacing.next_delay(state)
+        shared = self._link.shared_delay(error)
         await is_set_within(self._reconfigured, delay if shared is None else shared)
         self._pacing.halt = None
         if state == REFUSING:
@@ -179,7 +183,8 @@ class Sender:
 
     async def _walk_step(self) -> bool:
         """Returns whether more keys follow."""
-        services, target = self._services, self._target
+        services = self._services
+        target = self._target
         async with self._walk_turn:
             command = WalkExisting(**stamp_for(services, target), keys=ceil(WALKED_KEYS * self._pacer.scale))
             has_more: bool = await services.metadata.apply(command)
@@ -288,7 +293,8 @@ class Sender:
 
     async def _send_key(self, destination: Destination, key: str) -> None:
         """Send the oldest PENDING versions of a key, and the FAILED ones if their time has come."""
-        place, may_retry = (self._target.bucket, self._target.target, key), self._pacing.may_retry
+        place = (self._target.bucket, self._target.target, key)
+        may_retry = self._pacing.may_retry
         versions = [*await self._reads.queued_versions(*place, state=PENDING, limit=TURN)]
         if may_retry:
             versions += await self._reads.queued_versions(*place, state=FAILED, limit=TURN)

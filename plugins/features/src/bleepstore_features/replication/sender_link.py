@@ -40,7 +40,8 @@ class TargetLink:
         self._destination: Destination | None = None
         self._probe_at = 0.0
         self._connecting = asyncio.Lock()
-        self._error, self._record_at = "", 0.0
+        self._error = ""
+        self._record_at = 0.0
         self._is_logged = target.state != WORKING
         """Whether the log has a line about this bucket, and so needs one when the target works again."""
 
@@ -67,7 +68,8 @@ class TargetLink:
             if destination.identity not in ("", self.identity):
                 await self._begin_refill()
                 await self._apply(self.state, identity=destination.identity)
-            self.identity, self._destination = destination.identity, destination
+            self.identity = destination.identity
+            self._destination = destination
             return destination
 
     async def _begin_refill(self) -> None:

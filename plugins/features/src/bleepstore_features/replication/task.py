@@ -49,7 +49,8 @@ async def run_senders(services: Services) -> None:
     try:
         while reads is not None:
             total, states = await reads.active_targets()
-            targets, now = {(state.bucket, state.target): state for state in states}, monotonic()
+            targets = {(state.bucket, state.target): state for state in states}
+            now = monotonic()
             if total and not watching:
                 watching.append(_start_watch(services, reads, suspects, remotes))
             probed = {suspects.pop() for _ in range(len(suspects))}

@@ -126,7 +126,9 @@ class VersionChanges:
                 raise
 
     async def _annotations(self, query: dict[str, str]) -> None:
-        reads, destination, record = self._services.metadata.annotation_reads, self._destination, self._record
+        reads = self._services.metadata.annotation_reads
+        destination = self._destination
+        record = self._record
         if reads is None:
             return
         listing, _ = await destination.document("GET", record.key, query)

@@ -78,13 +78,15 @@ class VersionCopier:
 
     async def copy(self, destination: Destination, queued: QueuedVersion) -> bool:
         """Returns whether the target was asked. Raises ClientError, StorageFault and the engine's errors."""
-        metadata, name = self._services.metadata, self._target.target
+        metadata = self._services.metadata
+        name = self._target.target
         document = await metadata.bucket_document(self._target.bucket, REPLICATION)
         rules = Rules(()) if document is None else read_rules(document)
         if name not in rules.by_target:
             return False  # the queue is kept for the case that the rule is added again
         with metadata.reading():
-            record, version = None, queued.version or NULL_VERSION
+            record = None
+            version = queued.version or NULL_VERSION
             if queued.marker:
                 exists = await metadata.delete_marker(self._target.bucket, queued.key, version) is not None
             else:
@@ -189,7 +191,8 @@ class VersionCopier:
         if record is None:
             reply = await destination.send("DELETE", queued.key, headers=headers)
             return reply.get("x-amz-version-id", ""), ""
-        services, place = self._services, (queued.key, queued.seq)
+        services = self._services
+        place = (queued.key, queued.seq)
         described = version_upload.object_headers(record, rule, keep_encryption=destination.keep_encryption)
         described |= version_upload.lock_headers(await services.metadata.lock(record), services.clock())
         upload = VersionUpload(services.metadata, services.objects, destination, record)

@@ -98,7 +98,8 @@ class VersionUpload:
         checksum: Checksum | None,
     ) -> Mapping[str, str]:
         """Send a range of the object. Not all servers know checksums, so they get one only without an MD5."""
-        record, encryption = self._record, self._record.properties.attributes.encryption
+        record = self._record
+        encryption = self._record.properties.attributes.encryption
         md5 = (
             bytes.fromhex(etag) if MD5.fullmatch(etag) and not (encryption and encryption.hides_md5) else None
         )
@@ -125,7 +126,9 @@ class VersionUpload:
     async def _send_parts(
         self, parts: Sequence[PartRecord], headers: Mapping[str, str], progress: Progress
     ) -> tuple[str, str]:
-        destination, key, checksum = self._destination, self._record.key, self._kept_checksum(parts)
+        destination = self._destination
+        key = self._record.key
+        checksum = self._kept_checksum(parts)
         if not progress.upload:
             if checksum is not None:
                 kind = {"x-amz-checksum-algorithm": checksum.algorithm, "x-amz-checksum-type": checksum.type}

@@ -53,13 +53,15 @@ class Witnesses:
             self._before_gaps.append((now - self._last[0], self._last[1]))
             if len(self._before_gaps) > MAX_GAPS:
                 self._before_gaps.remove(min(self._before_gaps))
-        self._last, self._replacements = (now, copy), 0
+        self._last = (now, copy)
+        self._replacements = 0
 
     def due(self) -> Sequence[LedgerEntry]:
         """The witnesses for a probe, the newest last. They stay until :meth:`keep`."""
         recent = [copy for _, copy in (*self._before_gaps, *filter(None, [self._last]))]
         self._due = [*self._due[:MAX_WITNESSES], *recent]
-        self._before_gaps, self._last = [], None
+        self._before_gaps = []
+        self._last = None
         return self._due
 
     def keep(self, copies: Sequence[LedgerEntry]) -> None:
@@ -75,7 +77,9 @@ class Witnesses:
 
     def clear(self) -> None:
         """The target is being filled, and its new copies become the witnesses."""
-        self._due, self._before_gaps, self._last = [], [], None
+        self._due = []
+        self._before_gaps = []
+        self._last = None
 
 
 def all_witnesses(services: Services) -> dict[tuple[int, str], Witnesses]:
@@ -85,7 +89,8 @@ def all_witnesses(services: Services) -> dict[tuple[int, str], Witnesses]:
 
 
 def witnesses_of(services: Services, target: TargetState) -> Witnesses:
-    known, place = all_witnesses(services), (target.bucket, target.target)
+    known = all_witnesses(services)
+    place = (target.bucket, target.target)
     if place not in known:
         assert services.metadata.replication is not None
         known[place] = Witnesses(services.metadata.replication, target)

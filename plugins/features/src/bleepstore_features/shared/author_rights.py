@@ -50,7 +50,8 @@ class Author:
         questions = {**dict.fromkeys(not_denied, False), **dict.fromkeys(needed, True)}
         async for action in in_turns(sorted(questions)):
             access = self._access(bucket, action)
-            access.key, access.key_prefix = f"{prefix}*", prefix
+            access.key = f"{prefix}*"
+            access.key_prefix = prefix
             await self._require(access, needs_allow=questions[action])
 
     async def require_listing(
@@ -79,7 +80,8 @@ class Author:
         # Imported here, because the policy language takes 1 MB.
         from bleepstore_features.shared.service_writes import decide_report, report_facts
 
-        services, has_acl = self._x.services, acl is not None
+        services = self._x.services
+        has_acl = acl is not None
         key = stored_key(services.dialect, key)
         if services.objects.is_read_only:
             reason = "this store is a trial" if services.is_trial else "the folder is served read-only"
@@ -134,7 +136,8 @@ async def check_destination(
 
     Raises S3Error InvalidS3DestinationBucket, KeyTooLongError.
     """
-    code, source = "InvalidS3DestinationBucket", x.loaded_bucket
+    code = "InvalidS3DestinationBucket"
+    source = x.loaded_bucket
     if not arn.startswith(ARN):
         raise S3Error(code, f"Bucket must be an ARN such as {ARN}reports, not {arn[:100]}.")
     check_key(key + "-" * suffix_bytes)

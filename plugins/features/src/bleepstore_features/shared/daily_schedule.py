@@ -135,7 +135,8 @@ class DailySchedule(ABC, Generic[C]):
         async for bucket in readable_buckets(services):
             if self.document in bucket.documents:
                 by_owner.setdefault(bucket.owner, []).append(bucket)
-        due, written = set[tuple[int, str]](), 0
+        due = set[tuple[int, str]]()
+        written = 0
         accounts = (self._write_account(buckets, due) for buckets in by_owner.values())
         for result in await asyncio.gather(*accounts, return_exceptions=True):
             if isinstance(result, BaseException):
@@ -170,7 +171,8 @@ class DailySchedule(ABC, Generic[C]):
         return written
 
     async def _attempt(self, bucket: BucketRecord, due: Sequence[C]) -> int:
-        destinations, written = {one.id: one.destination for one in due}, 0
+        destinations = {one.id: one.destination for one in due}
+        written = 0
         fingerprints = {name: await self._fingerprint(bucket, name) for name in {*destinations.values()}}
         async for id, failure in self.write(bucket, due):
             previous = self._retries.pop((bucket.id, id), None)
@@ -180,7 +182,8 @@ class DailySchedule(ABC, Generic[C]):
             if previous is None or previous.failure.reason != failure.reason:
                 text = "cannot write %s %s of %s, will try again: %s"
                 log.warning(text, self.noun, id, bucket.name, failure.reason)
-            now, name = self.services.clock(), destinations[id]
+            now = self.services.clock()
+            name = destinations[id]
             at = min(now + self.retry_interval, (now // DAY + 1) * DAY)
             self._retries[bucket.id, id] = _Retry(at, failure, bucket, name, fingerprints[name])
         return written
@@ -202,7 +205,8 @@ class DailySchedule(ABC, Generic[C]):
 
     async def _wait_for_retry(self) -> bool:
         """Sleep for up to POLL_INTERVAL. Returns whether a failed report may be tried again."""
-        remaining, seq = POLL_INTERVAL, None
+        remaining = POLL_INTERVAL
+        seq = None
         while self._retries and remaining > FAILING_POLL_INTERVAL:
             await asyncio.sleep(FAILING_POLL_INTERVAL)
             remaining -= FAILING_POLL_INTERVAL

@@ -91,8 +91,13 @@ def service_access(
     services: Services, caller: ServiceCaller, destination: BucketRecord, action: str
 ) -> Access:
     """A question about a PutObject of the service over HTTPS, without a key."""
-    identity, permission, x = Identity(service=caller), bucket_permission(action), Exchange()
+    identity = Identity(service=caller)
+    permission = bucket_permission(action)
+    x = Exchange()
     x.services, x.now, x.authentication = services, services.clock(), Authentication(identity=identity)
     x.operation = Operation(name="PutObject", method="PUT", scope=Scope.OBJECT, permission=permission)
-    x.method, x.scheme, x.headers, x.query = "PUT", "https", {}, {}
+    x.method = "PUT"
+    x.scheme = "https"
+    x.headers = {}
+    x.query = {}
     return Access(identity=identity, permission=permission, bucket=destination, exchange=x)

@@ -67,7 +67,8 @@ async def add_fork(call: Call) -> Json:
     if not isinstance(name, str) or not isinstance(snapshot, str | None):
         raise AdminError("InvalidArgument", "name must be a string, and snapshot a string or null.")
     check_bucket_name(name)
-    x, account = implied_request(call.exchange, "CreateBucket"), call.identity.account
+    x = implied_request(call.exchange, "CreateBucket")
+    account = call.identity.account
     assert account is not None
     region = location_of(call.services.settings, bucket)
     if name.endswith(f"-{account.number}-{region}-an"):
@@ -148,7 +149,8 @@ def _named(names: list[str]) -> str:
     return ", ".join(names[:NAMED]) + (f" and {len(names) - NAMED:,} more" if names[NAMED:] else "")
 
 
-_SNAPSHOTS, _FORKS = "/buckets/{bucket}/snapshots", "/buckets/{bucket}/forks"
+_SNAPSHOTS = "/buckets/{bucket}/snapshots"
+_FORKS = "/buckets/{bucket}/forks"
 CALLS = (
     CallSpec(
         name="ListSnapshots",

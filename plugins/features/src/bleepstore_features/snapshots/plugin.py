@@ -63,7 +63,9 @@ class SnapshotsPlugin(Feature):
 
 async def _bucket_headers(x: Exchange) -> dict[str, str]:
     """Every bucket can have snapshots. Only the owner's account learns the source of a fork."""
-    headers, bucket, account = {ENABLE: "true"}, x.loaded_bucket, x.identity.account
+    headers = {ENABLE: "true"}
+    bucket = x.loaded_bucket
+    account = x.identity.account
     if COPY_OF in bucket.documents and account is not None and account.acts_as(bucket.owner):
         reads = x.services.metadata.copy_reads
         if reads is not None and (fork := await reads.copy(bucket.id)):

@@ -43,7 +43,8 @@ async def authorize_fork(
         raise S3Error("AccessDenied", "Only the account that owns a bucket, and its users, can fork it.")
     creation = copy(x)
     creation.operation = replace(x.operation, name="CreateBucket", permission=_CREATE_BUCKET)
-    creation.bucket_name, creation.bucket = name, None
+    creation.bucket_name = name
+    creation.bucket = None
     region = location_of(x.services.settings, source)
     command = CreateBucket(**x.services.stamp(), name=name, owner=account.id, region=region)
     await authorize_creation(creation, command)
@@ -87,7 +88,8 @@ async def _require(access: Access, work: str, *, needs_allow: bool = True) -> No
     if decision is Decision.ALLOW or (decision is Decision.ABSTAIN and not needs_allow):
         return
     assert access.bucket is not None
-    resource, rule = access.bucket.name + ("" if access.key is None else "/*"), refusal(access)
+    resource = access.bucket.name + ("" if access.key is None else "/*")
+    rule = refusal(access)
     message = f"{work} needs your right {access.permission.action} for {resource}: {rule}."
     error = S3Error("AccessDenied", message)
     error.add_note(rule)

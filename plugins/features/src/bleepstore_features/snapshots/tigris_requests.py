@@ -85,7 +85,8 @@ async def _as_usual(x: Exchange) -> Handler:
 async def _named_bucket(x: Exchange, name: str) -> BucketRecord:
     """Load a bucket that the operation does not load. Raises S3Error NoSuchBucket."""
     request = copy(x)
-    request.operation, request.bucket_name = replace(x.operation, loads=Load.BUCKET), name
+    request.operation = replace(x.operation, loads=Load.BUCKET)
+    request.bucket_name = name
     await load(request)
     return request.loaded_bucket
 
@@ -135,7 +136,8 @@ async def _list_snapshots(x: Exchange) -> Handler:
 
 def _entry(snapshot: BucketCopy) -> str:
     """``VERSION; name=NAME``, or only the version if the client gave no name."""
-    name, version = snapshot.origin.label or snapshot.origin.name, snapshot.origin.version
+    name = snapshot.origin.label or snapshot.origin.name
+    version = snapshot.origin.version
     return version if name == version else f"{version}; name={name}"
 
 
@@ -156,7 +158,8 @@ async def _remove_snapshot(x: Exchange) -> Handler:
 
 async def _add_fork(x: Exchange) -> Handler:
     await authorize(x)
-    name, snapshot = x.bucket_name or "", x.headers.get(FORK_SNAPSHOT)
+    name = x.bucket_name or ""
+    snapshot = x.headers.get(FORK_SNAPSHOT)
     check_bucket_name(name)
     body = await read_body(x)
     configuration = xml.read(CreateBucketConfiguration, body) if body else CreateBucketConfiguration()
@@ -242,7 +245,8 @@ async def _list_forks(x: Exchange) -> Handler:
 
 async def _forks(x: Exchange, source: BucketRecord, after: str, limit: int) -> list[BucketCopy]:
     """The finished forks of a bucket by name. The list ends with the page that reaches ``limit``."""
-    reads, forks = copies.copy_reads(x.services), list[BucketCopy]()
+    reads = copies.copy_reads(x.services)
+    forks = list[BucketCopy]()
     while len(forks) < limit:
         page = await x.services.metadata.list_buckets(source.owner, prefix="", after=after, limit=PAGE)
         for bucket in page.entries:

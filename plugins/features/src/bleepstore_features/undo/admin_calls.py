@@ -73,7 +73,8 @@ async def undo(call: Call) -> Json:
     time = _time(call, bucket, call.content["to"], "to")
     rights = UndoRights(call.exchange, bucket)
     work = Undo(call.services, bucket, time, prefix, rights.may, event_origin(call, bucket))
-    goal, unfinished = precise(time), UnfinishedUndos(call.exchange, bucket, prefix)
+    goal = precise(time)
+    unfinished = UnfinishedUndos(call.exchange, bucket, prefix)
     first = await unfinished.first_run(goal)
     planned, stopped = await work.plan(), None
     before = precise(call.services.clock() - 1)
@@ -108,7 +109,8 @@ async def undo(call: Call) -> Json:
 
 async def checked_arguments(call: Call) -> tuple[str, bool]:
     """``prefix`` and ``dry_run``. Raises AdminError, also if the caller may not list the prefix."""
-    prefix, dry_run = call.content["prefix"], call.content["dry_run"]
+    prefix = call.content["prefix"]
+    dry_run = call.content["dry_run"]
     if not isinstance(prefix, str) or not isinstance(dry_run, bool):
         raise AdminError("InvalidArgument", "prefix must be a string, and dry_run must be true or false.")
     await authorize(call.exchange, call.path["bucket"], prefix)

@@ -48,11 +48,13 @@ def run(options: Namespace) -> int:
     if snapshot is None:
         moment = _moment(options)
         content["to"] = moment.isoformat()
-        path, goal = ["buckets", bucket, "undo"], f"at {format_time(moment)}"
+        path = ["buckets", bucket, "undo"]
+        goal = f"at {format_time(moment)}"
         again = f"To continue, run the command again with --to {moment.isoformat()}"
     else:
         path = ["buckets", bucket, "snapshots", snapshot, "restore"]
-        goal, again = f"in the snapshot {snapshot}", "To continue, run the command again"
+        goal = f"in the snapshot {snapshot}"
+        again = "To continue, run the command again"
     with admin_client(options) as server:
         server.wait(TIMEOUT)
         reply = server.call("POST", *path, content=content)

@@ -58,7 +58,8 @@ class UndoRights:
             return await is_allowed(
                 Access(identity=identity, permission=DELETE, bucket=bucket, key=change.key, exchange=x)
             )
-        holder, version = self._snapshot or bucket, None if self._snapshot else change.version or NULL_VERSION
+        holder = self._snapshot or bucket
+        version = None if self._snapshot else change.version or NULL_VERSION
         _, source = await metadata.object(holder.name, change.key, version)
         if source is None:
             return True  # it has just been deleted permanently, and nothing will be restored

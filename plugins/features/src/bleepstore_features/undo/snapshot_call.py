@@ -83,7 +83,8 @@ async def restore_snapshot(call: Call) -> Json:
 
 async def _ready_snapshot(call: Call, bucket: BucketRecord) -> BucketCopy:
     """The snapshot in the path. Raises AdminError."""
-    metadata, name = call.services.metadata, call.path["snapshot"]
+    metadata = call.services.metadata
+    name = call.path["snapshot"]
     if metadata.copy_reads is None or not call.services.objects.keeps_versions:
         raise AdminError("NotImplemented", "Gateways and served folders have no snapshots.")
     await metadata.current()

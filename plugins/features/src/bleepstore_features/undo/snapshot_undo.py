@@ -59,7 +59,8 @@ class SnapshotUndo(Undo):
 
         Raises Refused QUOTA_EXCEEDED or BUCKET_STATE, Stopped, and the errors of the metadata engine.
         """
-        services, owner = self._services, self._bucket.owner
+        services = self._services
+        owner = self._bucket.owner
         name = datetime.fromtimestamp(services.clock() / 1000, UTC).strftime(NAME)
         common: dict[str, Any] = {"source": self._bucket.id, "is_fork": False}
         try:
@@ -77,7 +78,8 @@ class SnapshotUndo(Undo):
         taken = await self._reads.copy(target)
         if taken is None or taken.state != "ready":
             raise Stopped(f"The snapshot {name} was removed while the undo was taking it.")
-        self._kept_in, self._has_versions = target, False
+        self._kept_in = target
+        self._has_versions = False
         return taken.origin.name
 
     async def use_snapshot(self, kept: BucketCopy) -> bool:
@@ -92,7 +94,8 @@ class SnapshotUndo(Undo):
                 key = await anext(unkept, None)
             if key == difference.change.key:
                 return False
-        self._kept_in, self._has_versions = kept.bucket.id, False
+        self._kept_in = kept.bucket.id
+        self._has_versions = False
         return True
 
     @property
@@ -141,7 +144,8 @@ class SnapshotUndo(Undo):
             after = page.after
 
     async def _change(self, change: ChangedKey) -> None:
-        services, common = self._services, {**self._members(change), "kept_in": self._kept_in}
+        services = self._services
+        common = {**self._members(change), "kept_in": self._kept_in}
         if not change.seq:
             await services.objects.remove(self._bucket, DeleteObject(**common, match={"seq": change.latest}))
             return

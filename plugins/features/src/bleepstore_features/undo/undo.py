@@ -132,7 +132,8 @@ class Undo:
         stored = await stored_rules(self._services.metadata, self._bucket.id, ended=True)
         if stored is not None:
             self._rules = await stored.read_in_turns(self._services.settings.lifecycle.day)
-        planned, self._growth = Changes(), _Growth()
+        planned = Changes()
+        self._growth = _Growth()
         async for difference in self._differences():
             change = difference.change
             if not change.is_known:
@@ -221,7 +222,8 @@ class Undo:
         """Whether a lifecycle rule would already have removed a version that the oldest one replaced."""
         if change.oldest is None:
             return False
-        now, day = self._services.clock(), self._rules.day
+        now = self._services.clock()
+        day = self._rules.day
         return any(
             rule.old_days is not None
             and change.key.startswith(rule.prefix)
@@ -263,7 +265,8 @@ class Undo:
         }
 
     async def _change(self, change: ChangedKey) -> None:
-        services, common = self._services, self._members(change)
+        services = self._services
+        common = self._members(change)
         if change.seq:
             await services.metadata.apply(RestoreVersion(**common, seq=change.seq, latest=change.latest))
         else:
@@ -275,15 +278,18 @@ class Undo:
 
         Raises Stopped if a sink accepts nothing for SINK_TIMEOUT seconds.
         """
-        metadata, limit = self._services.metadata, self._services.settings.events.backlog // 2
+        metadata = self._services.metadata
+        limit = self._services.settings.events.backlog // 2
         clock = asyncio.get_running_loop().time
-        backlog, deadline = None, clock() + SINK_TIMEOUT
+        backlog = None
+        deadline = clock() + SINK_TIMEOUT
         while True:
             sink = max(await metadata.event_backlogs(), key=lambda one: one.events, default=None)
             if sink is None or sink.events <= limit:
                 return
             if backlog is None or sink.events < backlog:
-                backlog, deadline = sink.events, clock() + SINK_TIMEOUT
+                backlog = sink.events
+                deadline = clock() + SINK_TIMEOUT
             elif clock() > deadline:
                 raise Stopped(f"{sink.events:,} events wait for {sink.sink}, which does not accept them.")
             await asyncio.sleep(SINK_POLL_INTERVAL)

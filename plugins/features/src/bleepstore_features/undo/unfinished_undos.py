@@ -35,7 +35,10 @@ class UnfinishedUndos:
     """The runs for the keys of a bucket that begin with ``prefix``."""
 
     def __init__(self, x: Exchange, bucket: BucketRecord, prefix: str) -> None:
-        self._x, self._services, self._bucket, self._prefix = x, x.services, bucket, prefix
+        self._x = x
+        self._services = x.services
+        self._bucket = bucket
+        self._prefix = prefix
 
     async def first_run(self, goal: str) -> Run | None:
         """The oldest unfinished run with this goal that may have changed some of the keys."""
@@ -63,7 +66,8 @@ class UnfinishedUndos:
             await self._replace([])
 
     async def _replace(self, runs: list[Run]) -> None:
-        services, bucket = self._services, self._bucket.id
+        services = self._services
+        bucket = self._bucket.id
         while True:
             stored = await services.metadata.bucket_document(bucket, DOCUMENT)
             others = [run for run in _runs(stored) if not run.prefix.startswith(self._prefix)]

@@ -19,7 +19,9 @@ _HOST = r"[A-Za-z0-9\[][!-~]{0,1023}"
 
 async def check(x: Exchange, website: WebsiteConfiguration) -> WebsiteConfiguration:
     """Raises S3Error InvalidArgument, InvalidRequest, MalformedXML for a document that AWS would refuse."""
-    index, error, rules = website.index_document, website.error_document, website.routing_rules
+    index = website.index_document
+    error = website.error_document
+    rules = website.routing_rules
     if (target := website.redirect_all_requests_to) is not None:
         if index is not None or error is not None or rules:
             message = "RedirectAllRequestsTo cannot be provided in conjunction with other Routing Rules."
@@ -58,10 +60,12 @@ def _check_target(protocol: str | None, host: str | None) -> None:
 
 
 def _check_rule(rule: RoutingRule) -> None:
-    redirect, condition = rule.redirect, rule.condition
+    redirect = rule.redirect
+    condition = rule.condition
     assert redirect is not None
     _check_target(redirect.protocol, redirect.host_name)
-    code, keys = redirect.http_redirect_code, (redirect.replace_key_prefix_with, redirect.replace_key_with)
+    code = redirect.http_redirect_code
+    keys = (redirect.replace_key_prefix_with, redirect.replace_key_with)
     if all(value is None for value in (redirect.protocol, redirect.host_name, code, *keys)):
         raise S3Error("InvalidRequest", "Redirect cannot be empty: it must have at least one element.")
     if None not in keys:

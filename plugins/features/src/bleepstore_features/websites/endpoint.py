@@ -53,7 +53,10 @@ class WebsiteEndpoint:
 
     async def answer(self, x: Exchange, site: Site) -> Reply:
         self._services.dialect = x.services.dialect  # a cluster can get one while it runs
-        x.services, x.bucket_name, x.query, x.authentication = self._services, site.bucket, {}, _ANONYMOUS
+        x.services = self._services
+        x.bucket_name = site.bucket
+        x.query = {}
+        x.authentication = _ANONYMOUS
         x.headers = _without(x.headers, ("authorization", "x-amz-"))
         x.is_website = True
         with suppress(S3Error):  # for logs. A request that needs the key gets the error later

@@ -65,15 +65,18 @@ def _chosen_secret(options: Namespace) -> str | None:
         )
     if options.secret_env is not None:
         # Errors do not name the variable: with a `$` too many, the name is the secret.
-        source, content = "the variable of --secret-env", os.environ.get(options.secret_env)
+        source = "the variable of --secret-env"
+        content = os.environ.get(options.secret_env)
         if content is None:
             raise CommandFailed(f"{source} is not set: export it, and give its name without $")
     elif file not in (None, STANDARD_INPUT):
-        source, content = file, read_text(file)
+        source = file
+        content = read_text(file)
     elif file is None and (options.access_key is None or options.generate_secret):
         return None
     else:
-        source, content = "standard input", _typed_secret() if can_ask() else read_text(STANDARD_INPUT)
+        source = "standard input"
+        content = _typed_secret() if can_ask() else read_text(STANDARD_INPUT)
     line = content.removeprefix("\ufeff").strip("\r\n")
     secret = line.strip()
     if not secret:

@@ -32,7 +32,8 @@ def whole_seconds(time: str) -> str:
 
 def print_keys(keys: Keys, server: BlockingClient, *, as_json: bool) -> None:
     endpoint = server.endpoint
-    secret_key, token = keys.secret_key and keys.secret_key.reveal(), keys.token and keys.token.reveal()
+    secret_key = keys.secret_key and keys.secret_key.reveal()
+    token = keys.token and keys.token.reveal()
     expires = whole_seconds(keys.expires)
     if as_json:
         document = {
@@ -72,7 +73,8 @@ def _first_command(keys: Keys, server: BlockingClient) -> str | None:
     secret_key = keys.secret_key or keys.chosen_secret
     if secret_key is None:
         return None
-    transport, region = server.client.transport, server.client.region
+    transport = server.client.transport
+    region = server.client.region
     client = Client(transport, keys.access_key, secret_key, region, session_token=keys.token)
     try:
         own = server.run(client.own_folders())

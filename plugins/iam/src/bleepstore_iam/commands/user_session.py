@@ -16,7 +16,8 @@ from bleepstore_iam.commands.place_notes import note_places
 from bleepstore_iam.commands.printed_keys import Keys, print_keys
 from bleepstore_iam.commands.rights_option import add_limit_options, limiting_policy, managed_arn
 
-SHORTEST, LONGEST = Duration.parse("15m"), Duration.parse("7d")
+SHORTEST = Duration.parse("15m")
+LONGEST = Duration.parse("7d")
 _OWN_SESSION = "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user"
 
 

@@ -40,7 +40,8 @@ def client_of(settings: Settings) -> Iterator[tuple[Client, Sequence[Member]]]:
     """A client, and the nodes in the configuration. Raises CommandFailed for the errors of nodes."""
     check_engine(settings)
     cluster: ClusterSettings = settings.sections["cluster"]
-    secret, tls = cluster.secret.reveal().encode(), client_context(cluster.tls)
+    secret = cluster.secret.reveal().encode()
+    tls = client_context(cluster.tls)
     client = Client(Membership(Member("operator", "")), secret, tls)
     try:
         yield client, _known_nodes(cluster)

@@ -60,14 +60,16 @@ def run(options: Namespace) -> int:
 async def _export(options: Namespace, directory: Path) -> None:
     settings: Settings = options.settings
     single = replace(settings, metadata=replace(settings.metadata, engine="sqlite"))
-    database, incoming = directory / "metadata.db", directory / "incoming"
+    database = directory / "metadata.db"
+    incoming = directory / "incoming"
     _check_directory(database, incoming, settings)
     with client_of(settings) as (client, known):
         serving = (await status_in_service(client, known)).serving
         client.membership.update(serving, 1, ())
         shutil.rmtree(incoming, ignore_errors=True)
         incoming.mkdir(mode=0o700, parents=True)
-        addresses, line = [member.address for member in serving], Line()
+        addresses = [member.address for member in serving]
+        line = Line()
         if settings.storage.backend == "local":  # the nodes and the new server share all other backends
             async with options.open_store(settings=single, create=True) as services:
                 room = OwnRoom(services.storage, None)

@@ -51,7 +51,8 @@ def run(options: Namespace) -> int:
 
 async def _check(settings: Settings, replaced: str | None) -> None:
     """Raises CommandFailed if the node could not join."""
-    cluster, path = settings.sections["cluster"], settings.sections["metadata.raft"].path
+    cluster = settings.sections["cluster"]
+    path = settings.sections["metadata.raft"].path
     with client_of(settings) as (client, known):
         nodes = (await status_in_service(client, known)).nodes
     if path.exists():

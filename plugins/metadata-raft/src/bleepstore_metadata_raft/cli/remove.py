@@ -63,12 +63,14 @@ async def remove(settings: Settings, name: str, *, force: bool) -> str:
         member = find_node(status, name)
         if member.version:
             raise CommandFailed(f"{member.id}: runs at {member.address}; stop it first")
-        end, may_remove = time.monotonic() + SERVICE_TIMEOUT, force
+        end = time.monotonic() + SERVICE_TIMEOUT
+        may_remove = force
         while True:
             try:
                 if not may_remove:
                     await _check_last_copies(client, status, member.id)
-                    end, may_remove = time.monotonic() + SERVICE_TIMEOUT, True
+                    end = time.monotonic() + SERVICE_TIMEOUT
+                    may_remove = True
                 await client.ask(status.serving[0], "DELETE", f"/members/{member.id}")
                 return member.id
             except Unavailable:  # an election has begun, or that node has also stopped

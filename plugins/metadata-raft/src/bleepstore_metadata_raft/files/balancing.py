@@ -19,7 +19,8 @@ from bleepstore_metadata_raft.files.quotas import SLICE, quotas, zone_limits
 
 def across_zones(members: Iterable[str], zones: Mapping[str, str], after: Iterable[str] = ()) -> list[str]:
     """Sort members so that their zones take turns. ``after``: members whose zones have had a turn."""
-    turns, turn_of = Counter(zones[member] for member in after), {}
+    turns = Counter(zones[member] for member in after)
+    turn_of = {}
     for member in members:
         turn_of[member] = turns[zones[member]]
         turns[zones[member]] += 1
@@ -76,11 +77,13 @@ class Balancing:
         return bool(handovers)
 
     def _helps(self, giver: str, taker: str, *, is_direct: bool) -> bool:
-        more, less = self._excess[giver], self._excess[taker]
+        more = self._excess[giver]
+        less = self._excess[taker]
         return more - less > SLICE and (not is_direct or more > 0 > less)
 
     def _is_allowed(self, ending: int, giver: str, taker: str) -> bool:
-        holders, zones = self._holders[ending], self._zones
+        holders = self._holders[ending]
+        zones = self._zones
         if giver not in holders or taker in holders:
             return False
         after = [zones[member] for member in holders ^ {giver, taker}]

@@ -128,7 +128,8 @@ class Copies:
     @property
     def placement(self) -> Placement:
         """The holders of all blobs, for the present members."""
-        membership, placed = self.membership, self._placed
+        membership = self.membership
+        placed = self._placed
         if placed is None or placed[0] is not membership.members:
             basis = [member.id for member in membership.members], membership.draining, membership.sites
             is_same = placed is not None and placed[1] == basis  # a node has only left or entered service

@@ -43,7 +43,8 @@ class Progress:
     def update(self, left: int, now: float) -> None:
         """Set the number of files that are left."""
         if not self._left:
-            self._done, self._began = 0, now
+            self._done = 0
+            self._began = now
         self._done += max(0, self._left - left)
         self._left = left
 
@@ -55,7 +56,8 @@ class Progress:
 
     def describe(self, now: float) -> str:
         """A sentence."""
-        total, seconds = self._done + self._left, self.seconds_left(now)
+        total = self._done + self._left
+        seconds = self.seconds_left(now)
         if seconds is None:
             return f"0 of {total} are done."
         unit, size = ("h", 3600) if seconds >= 7200 else ("min", 60) if seconds >= 120 else ("s", 1)

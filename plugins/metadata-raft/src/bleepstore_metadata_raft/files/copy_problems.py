@@ -41,7 +41,8 @@ async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
 
 
 async def _full(schedule: RepairSchedule) -> list[Problem]:
-    room, passed_over = schedule.backend.copies.room, schedule.repair.count.passed_over
+    room = schedule.backend.copies.room
+    passed_over = schedule.repair.count.passed_over
     if schedule.is_draining or schedule.missing_disks or (not passed_over and await room.fits(None)):
         return []
     text = (
@@ -76,10 +77,12 @@ def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
 
 
 def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
-    count, replicas = schedule.repair.count, schedule.backend.copies.replicas
+    count = schedule.repair.count
+    replicas = schedule.backend.copies.replicas
     members = len(schedule.backend.membership.members)
     too_few = schedule.too_few - count.lost - count.unreachable
-    progress, remedy = schedule.fetching.describe(monotonic()), WAIT
+    progress = schedule.fetching.describe(monotonic())
+    remedy = WAIT
     if count.fault:
         progress += f" The last attempt failed: {count.fault}."
         remedy = "Mend the cause of the failure. The node then continues automatically."

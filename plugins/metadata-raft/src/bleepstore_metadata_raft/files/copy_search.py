@@ -66,7 +66,8 @@ class CopySearch:
 
     async def last_copies(self, metadata: MetadataEngine, member: str) -> int:
         """The number of blobs in the metadata that no node has, except maybe ``member``."""
-        absent, batch = dict[str, Blob](), list[Blob]()
+        absent = dict[str, Blob]()
+        batch = list[Blob]()
         async for blob in metadata.blobs():
             batch.append(blob)
             if len(batch) >= QUESTION:

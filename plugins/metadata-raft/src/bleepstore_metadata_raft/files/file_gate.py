@@ -61,7 +61,8 @@ async def file_state(schedule: RepairSchedule) -> FileState:
 
 
 def _is_fetching(schedule: RepairSchedule) -> bool:
-    count, since = schedule.repair.count, schedule.stalled_since
+    count = schedule.repair.count
+    since = schedule.stalled_since
     if schedule.missing_disks:
         return False
     # The counts of files without a copy are those of the last round until this round ends.

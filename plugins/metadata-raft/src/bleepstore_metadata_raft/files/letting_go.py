@@ -91,11 +91,9 @@ class LettingGo:
 
     def _is_needed(self, name: str, having: Collection[str] = ()) -> bool:
         """Whether this node is among the best that have a copy. All nodes use the same order for this."""
-        me, promised, holders = (
-            self._backend.membership.me.id,
-            self._promised[name].union(having),
-            self._placement.holders(name),
-        )
+        me = self._backend.membership.me.id
+        promised = self._promised[name].union(having)
+        holders = self._placement.holders(name)
         at_home = promised.intersection(holders)
         others = self._copies.preferred(name, promised - at_home | {me}, at_home)
         return me in others[: len(holders) - len(at_home)]

@@ -82,7 +82,8 @@ class OtherRooms:
             del self._asking[member.id]
         self._expires[member.id] = monotonic() + MAX_AGE
         if spare < PLENTY:
-            self._spare[member.id], self._last[member.id] = spare, last
+            self._spare[member.id] = spare
+            self._last[member.id] = last
         else:
             self._spare.pop(member.id, None)
 

@@ -141,10 +141,12 @@ class OwnRoom:
 
     def note_refusal(self) -> None:
         """The disk has refused a write for which there seemed to be room."""
-        self._refuses_until, self._expires = monotonic() + RETRY, 0.0
+        self._refuses_until = monotonic() + RETRY
+        self._expires = 0.0
 
     async def _update(self, wanted: int) -> None:
-        is_old, is_used = monotonic() >= self._expires, self._written > max(self._measured // SHARE, 0)
+        is_old = monotonic() >= self._expires
+        is_used = self._written > max(self._measured // SHARE, 0)
         if not (is_old or is_used):
             return
         if self._measuring is None or self._measuring.done():
@@ -160,7 +162,8 @@ class OwnRoom:
             spaces = [Space()]
         best = max(spaces, key=lambda space: space.free - space.kept)
         last = max(spaces, key=lambda space: space.free - space.least)
-        self.kept, self._least = best.kept, last.least
+        self.kept = best.kept
+        self._least = last.least
         self._measured, self._written = best.free - best.kept, self._written - written
         self._last_room = last.free - last.least - self._measured
         self._for_healing = healing_space(spaces)
@@ -172,7 +175,8 @@ class OwnRoom:
             return []
         if not (disks := await self._disk.disks()):
             measures = {measure.name: int(measure.value) for measure in await self._disk.measures()}
-            size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes", UNLIMITED)
+            size = measures.get("disk_bytes", 0)
+            free = measures.get("disk_free_bytes", UNLIMITED)
             is_shared = size == shutil.disk_usage(self._metadata_folder).total  # most probably one disk
             return [self._space(size, free, has_metadata=is_shared)]
         of_metadata = self._metadata_folder.stat().st_dev

@@ -15,7 +15,8 @@ SLICE = 1 << 16
 """Quotas are in parts of a slice. A whole slice has this many."""
 ALL = len(ENDINGS) * SLICE
 """The quota of a member that holds every slice."""
-_SHIFT, _MAX_SCALE = 36, 1 << 61
+_SHIFT = 36
+_MAX_SCALE = 1 << 61
 
 
 def zone_limits(zones: Mapping[str, str], copies: int) -> dict[str, range]:
@@ -23,7 +24,8 @@ def zone_limits(zones: Mapping[str, str], copies: int) -> dict[str, range]:
 
     A zone gets a further copy only if no other zone with a free member has fewer.
     """
-    sizes, level = Counter(zones.values()), 0
+    sizes = Counter(zones.values())
+    level = 0
     while level < copies and sum(min(size, level + 1) for size in sizes.values()) <= copies:
         level += 1
     has_rest = sum(min(size, level) for size in sizes.values()) < copies

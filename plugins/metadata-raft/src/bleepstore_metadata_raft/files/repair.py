@@ -89,7 +89,8 @@ class Repair:
         ``counted`` is called when :attr:`count` is new. The round ends early if the holders change.
         ``dead``: the members that cannot be substitutes any more. See ``healing``.
         """
-        membership, failed_before = self._backend.membership, self.failed
+        membership = self._backend.membership
+        failed_before = self.failed
         is_repeated, self._layout = self._layout == membership.layout, membership.layout
         self._logs_faults = not (is_repeated and failed_before)
         self.fetched = self.let_go = self.failed = 0
@@ -232,7 +233,8 @@ class Repair:
 
     async def _pass_over(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
         """Give blobs for which this node has no room their copies on other nodes."""
-        replicas, rest = self._backend.copies.replicas, self._rest
+        replicas = self._backend.copies.replicas
+        rest = self._rest
         # Enough copies may be on a drained node, or in one zone.
         checks_all = bool(self._backend.membership.draining or self._backend.membership.sites)
         unsure = {blob.name: blob for blob in blobs if checks_all or copies[blob.name] < replicas}
@@ -254,7 +256,8 @@ class Repair:
         """Returns False if another node has the blob, and this node has no room for it."""
         if copies and not await self._backend.copies.room.fits(blob.size):
             return False
-        has_too_few, rest = copies < self._backend.copies.replicas, self._rest
+        has_too_few = copies < self._backend.copies.replicas
+        rest = self._rest
         try:
             await self._backend.replace(blob, BlobMissing(blob.name))
         except OutOfSpace:

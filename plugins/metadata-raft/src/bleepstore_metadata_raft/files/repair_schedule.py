@@ -51,7 +51,8 @@ class RepairSchedule:
         self.backend = backend
         self.repair = Repair(backend, metadata)
         self.healing = Healing(backend, metadata, heal_after)
-        self.fetching, self.draining = Progress(), Progress()
+        self.fetching = Progress()
+        self.draining = Progress()
         self._membership = backend.membership
         self._requests = 0
         """Number of calls of :meth:`recount`."""
@@ -130,7 +131,8 @@ class RepairSchedule:
             disks = await self.backend.disks()
         except StorageFault:
             return
-        before, missing_before = self._disks, self.missing_disks
+        before = self._disks
+        missing_before = self.missing_disks
         self._disks = {disk.path: bool(disk.fault) for disk in disks if disk.state != "drained"}
         is_forgotten = not before.keys() <= {disk.path for disk in disks}
         if is_forgotten or missing_before != self.missing_disks:
@@ -138,7 +140,8 @@ class RepairSchedule:
         if is_forgotten:  # the disk may have had substitutes, which only their holders miss
             for member in self._membership.others:
                 self.backend.copies.notes.owe(member.id, has_too_few=False)
-        count, room = self.repair.count, self.backend.copies.room
+        count = self.repair.count
+        room = self.backend.copies.room
         self._has_room = bool(count.passed_over) and await room.fits(count.smallest + room.kept // 8)
         if self._has_room:
             self._wake.set()
@@ -162,12 +165,15 @@ class RepairSchedule:
             await asyncio.wait(tasks)
 
     async def _rounds(self) -> None:
-        repair, delay, layout = self.repair, DELAYS[0], self._membership.layout
+        repair = self.repair
+        delay = DELAYS[0]
+        layout = self._membership.layout
         while True:
             # Other processes learn about new holders a moment later. A second round finds their writes.
             self._is_due = is_first = layout != self._membership.layout
             layout, seconds = self._membership.layout, await self._round()
-            ended, rest = monotonic(), min(REST * seconds, MAX_REST)
+            ended = monotonic()
+            rest = min(REST * seconds, MAX_REST)
             has_mended = self._is_due or repair.fetched or repair.let_go
             delay = DELAYS[0] if has_mended else min(2 * delay, DELAYS[1])
             while layout == self._membership.layout:
@@ -179,7 +185,8 @@ class RepairSchedule:
                 elif self._is_due or self._files_to_move or repair.count.passed_over or self.is_draining:
                     wait = max(rest, delay)
                 else:
-                    wait, delay = DAY, DELAYS[0]
+                    wait = DAY
+                    delay = DELAYS[0]
                 if (left := ended + wait - monotonic()) <= 0:
                     break
                 await is_set_within(self._wake, left)
@@ -190,7 +197,9 @@ class RepairSchedule:
 
     async def _round(self) -> float:
         """Returns the seconds that counting has taken."""
-        causes, began, seconds = self._causes, monotonic(), 0.0
+        causes = self._causes
+        began = monotonic()
+        seconds = 0.0
 
         def counted() -> None:
             nonlocal seconds
@@ -202,7 +211,8 @@ class RepairSchedule:
 
         self.is_idle, failed_before = False, self.repair.failed
         await self.repair.round(counted, dead=self.healing.replaced)
-        self.is_idle, self._has_room = True, False
+        self.is_idle = True
+        self._has_room = False
         if self.stalled_since is None or self.repair.failed < failed_before or not self.repair.failed:
             self.stalled_since = monotonic() if self.repair.failed else None
         if self.repair.fetched:  # substitutes do not ask a full holder again
@@ -273,7 +283,9 @@ class RepairSchedule:
 
     def _publish(self) -> None:
         """Update the progress, and share the gauges with the other processes."""
-        count, now, notes = self.repair.count, monotonic(), self.backend.copies.notes
+        count = self.repair.count
+        now = monotonic()
+        notes = self.backend.copies.notes
         self.fetching.update(count.missing, now)
         self.draining.update(count.surplus if self.is_draining else 0, now)
         seconds = (self.draining if self.is_draining else self.fetching).seconds_left(now)

@@ -83,7 +83,8 @@ class SpreadBackend(ForwardingBackend):
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Start a write. Raises Unavailable or OutOfSpace if too few nodes answer or have room."""
-        membership, needed = self.membership, self.copies.needed
+        membership = self.membership
+        needed = self.copies.needed
         serving = 1 + sum(not membership.has_left(member.id) for member in membership.others)
         if serving < needed and serving + len(await self.copies.reserves(needed - serving)) < needed:
             raise Unavailable(f"storage.sync: needs {needed} copies, and only {serving} nodes are in service")

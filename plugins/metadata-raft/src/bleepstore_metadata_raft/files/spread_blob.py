@@ -69,7 +69,8 @@ class SpreadBlob(StagedBlob):
                 self._staged = await self._stage_own(target)
             except PASSED_OVER as fault:
                 await self._own_disk_failed(fault)
-        is_here, members = self._staged is not None, self._candidates()
+        is_here = self._staged is not None
+        members = self._candidates()
         # Without a copy here, the data would be lost if all chosen nodes refused it.
         if not is_here or len(members) + 1 < copies.needed:
             members = await self._asked_candidates()
@@ -100,7 +101,8 @@ class SpreadBlob(StagedBlob):
 
     def _candidates(self) -> list[Member]:
         """The members in service that were not tried and have room, the best first."""
-        copies, tried = self._copies, {copy.member.id for copy in self._begun}
+        copies = self._copies
+        tried = {copy.member.id for copy in self._begun}
         size = self._size if self._blob is None else self._blob.size
         untried = [member for member in copies.in_service(self.name) if member.id not in tried]
         fits = copies.other_rooms.fits
@@ -127,7 +129,8 @@ class SpreadBlob(StagedBlob):
 
     async def _reserves(self, wanted: int) -> list[Member]:
         """The members out of service that were not tried, answer and have room, the best first."""
-        copies, tried = self._copies, {copy.member.id for copy in self._begun}
+        copies = self._copies
+        tried = {copy.member.id for copy in self._begun}
         size = self._size if self._blob is None else self._blob.size
         answering = await copies.reserves(wanted)
         fits = copies.other_rooms.fits
@@ -144,7 +147,8 @@ class SpreadBlob(StagedBlob):
 
     def _shortage(self) -> StorageFault:
         """The error for a write with too few copies."""
-        copies, full = self._copies, sorted(self._without_room)
+        copies = self._copies
+        full = sorted(self._without_room)
         if len(copies.membership.members) - len(full) < copies.needed:
             cause = f"storage.sync: needs {copies.needed} copies, and these nodes are full: {', '.join(full)}"
             fault = OutOfSpace(cause)
@@ -161,7 +165,8 @@ class SpreadBlob(StagedBlob):
 
     async def _pass_over_own(self, fault: StorageFault) -> None:
         """Continue without a copy on this node. The mark replaces the entry in the journal."""
-        self._own_fault, self._spare = fault, 0
+        self._own_fault = fault
+        self._spare = 0
         self._release()
         self._copies.marks.enter(self.name)
         if self._staged is not None:
@@ -211,7 +216,8 @@ class SpreadBlob(StagedBlob):
         copies = self._copies
         self._finishing = {copies.in_background(copy.finish()) for copy in self._begun}
         self._blob = blob = await self._publish_own()
-        missing, running = copies.needed - (self._staged is not None) + self._spare, set(self._finishing)
+        missing = copies.needed - (self._staged is not None) + self._spare
+        running = set(self._finishing)
         while (missing > 0 or self._lacks_zone()) and running:
             done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
             missing -= sum(task.result() for task in done)
@@ -243,7 +249,8 @@ class SpreadBlob(StagedBlob):
     async def _send_on(self, blob: Blob, members: Iterable[Member], wanted: int) -> int:
         """Send the finished file to members that were not tried yet, until ``wanted`` have it. Returns how
         many do."""
-        tried, sent = {copy.member.id for copy in self._begun}, 0
+        tried = {copy.member.id for copy in self._begun}
+        sent = 0
         sources = [copy.member for copy in self._begun if copy.is_durable]
         if self._staged is None and not sources:
             return 0
@@ -328,8 +335,10 @@ class SpreadBlob(StagedBlob):
         self._note_missing_copies()
 
     def _note_missing_copies(self) -> None:
-        copies, durable = self._copies, self._durable(with_spare=True)
-        me, holders = copies.membership.me.id, copies.placement.holders(self.name)
+        copies = self._copies
+        durable = self._durable(with_spare=True)
+        me = copies.membership.me.id
+        holders = copies.placement.holders(self.name)
         has_enough = len(durable) >= copies.replicas
         has_too_few = not has_enough
         for holder in holders:

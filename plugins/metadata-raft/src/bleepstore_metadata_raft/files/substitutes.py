@@ -68,7 +68,8 @@ class Substitutes:
 
     def _is_wanted(self, member: str, having: Collection[str]) -> bool:
         """Whether a blob lacks a copy, or one in the zone of this member."""
-        replicas, sites = self._copies.replicas, self._copies.membership.sites
+        replicas = self._copies.replicas
+        sites = self._copies.membership.sites
         zones = {zone_of(id, sites) for id in having}
         return len(having) < replicas or (len(zones) < replicas and zone_of(member, sites) not in zones)
 

@@ -39,7 +39,8 @@ def wrapper(settings: Settings) -> StorageWrapper:
     def wrap(storage: StorageBackend, metadata: MetadataEngine) -> StorageBackend:
         if storage.capabilities.shared or not isinstance(metadata, RaftEngine):
             return storage
-        replicas, sync = settings.storage.replicas, settings.storage.sync
+        replicas = settings.storage.replicas
+        sync = settings.storage.sync
         if not 1 <= sync <= replicas:
             raise ConfigError("storage.sync: must be 1 to storage.replicas")
         database = settings.sections["metadata.raft"].path
@@ -71,7 +72,8 @@ def _schedule(services: Services) -> RepairSchedule | None:
 
 async def serve(services: Services) -> None:
     """Answer requests of other nodes until cancelled."""
-    metadata, schedule = services.metadata, _schedule(services)
+    metadata = services.metadata
+    schedule = _schedule(services)
     assert isinstance(metadata, RaftEngine)
 
     async def alive(incoming: Incoming) -> Answer:
@@ -113,7 +115,8 @@ async def serve(services: Services) -> None:
         )
         routes = {**routes, **BlobRequests(schedule.backend).routes, **members.routes}
     assert metadata.log is not None
-    log_gate, own_files = LogGate(metadata.log, metadata.membership), routes["GET", "/files"]
+    log_gate = LogGate(metadata.log, metadata.membership)
+    own_files = routes["GET", "/files"]
 
     async def files(incoming: Incoming) -> Answer:
         return await own_files(incoming) if await log_gate.is_open() else as_json("fetching")

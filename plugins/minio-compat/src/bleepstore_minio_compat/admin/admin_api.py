@@ -70,7 +70,8 @@ class MinioAdminApi(SignedApi):
         result = await with_iam(x, partial(_run, call, request))
         if result is None:
             return Reply(call.status)
-        body, kind = json.dumps(result).encode(), "application/json"
+        body = json.dumps(result).encode()
+        kind = "application/json"
         if call.encrypts_reply:
             body, kind = await request.encrypt(body), "application/octet-stream"
         return Reply(call.status, {"content-type": kind, "cache-control": "no-store"}, body)

@@ -66,7 +66,8 @@ async def keys_of(iam: Iam, user: str) -> dict[str, Json]:
 
 async def with_own_rights(request: Request, iam: Iam) -> Iam:
     """A user of MinIO may manage its own keys unless a policy denies it. Other users get no such right."""
-    user, own = request.x.identity.user, iam.with_own_keys()
+    user = request.x.identity.user
+    own = iam.with_own_keys()
     if user is not None:
         with ignored("AccessDenied"):
             key = (await keys_of(own, user.name)).get(user.name)

@@ -17,7 +17,8 @@ MAX_MEMBERS = 1000
 async def update_group_members(request: Request, iam: Iam) -> None:
     """Add users to a group, which is created if it is missing; remove users; or remove an empty group."""
     content = await request.content()
-    group, members = member(content, "group", str), member(content, "members", list)
+    group = member(content, "group", str)
+    members = member(content, "members", list)
     if len(members) > MAX_MEMBERS or not all(isinstance(name, str) for name in members):
         raise MinioError("XMinioAdminInvalidArgument", f"The members must be at most {MAX_MEMBERS} names.")
     check_name(group, "group", "XMinioAdminInvalidArgument")

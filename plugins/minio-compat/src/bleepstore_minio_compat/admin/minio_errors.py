@@ -87,5 +87,6 @@ def with_document(error: S3Error, x: Exchange) -> S3Error:
         "RequestId": x.request_id,
         "HostId": x.host_id,
     }
-    error.document, error.headers["content-type"] = json.dumps(document).encode(), "application/json"
+    error.document = json.dumps(document).encode()
+    error.headers["content-type"] = "application/json"
     return error

@@ -41,10 +41,8 @@ async def add_service_account(request: Request, iam: Iam) -> Json:
     iam = await with_own_rights(request, iam)
     await _authorize_for_any_user(iam)
     content = await request.decrypted()
-    holder, access_key = (
-        holder_of(request, member(content, "targetUser", str)),
-        member(content, "accessKey", str),
-    )
+    holder = holder_of(request, member(content, "targetUser", str))
+    access_key = member(content, "accessKey", str)
     parameters = {name: value for name, value in _parameters(content).items() if value}
     parameters |= {"UserName": holder, **({"AccessKeyId": access_key} if access_key else {})}
     await iam.authorize("AddAccessKey", **parameters)
@@ -156,7 +154,8 @@ async def list_access_keys(request: Request, iam: Iam) -> Json:
     names = parse_qs(request.x.raw_query).get("users", [""])
     if query.get("all") == "true":
         names = [ROOT_HOLDER, *await _all_users(iam)]
-    kind, users = query.get("listType", "all"), {}
+    kind = query.get("listType", "all")
+    users = {}
     async for holder in in_turns(dict.fromkeys(holder_of(request, name) for name in names)):
         accounts = await _accounts(request, iam, holder)
         is_listed = accounts is not None or holder == ROOT_HOLDER
@@ -185,7 +184,8 @@ async def _accounts(request: Request, iam: Iam, holder: str) -> list[Json] | Non
 
 async def _find(request: Request, iam: Iam) -> Json:
     """The element of ListAccessKeys for the service account in the query. Raises S3Error."""
-    access_key, key = request.parameter("accessKey"), None
+    access_key = request.parameter("accessKey")
+    key = None
     with ignored("AccessDenied", "NoSuchEntity"):
         key = (await keys_of(iam, holder_of(request, ""))).get(access_key)
     if key is None:

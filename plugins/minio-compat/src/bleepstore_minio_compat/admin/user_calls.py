@@ -24,7 +24,8 @@ NO_TIME = "0001-01-01T00:00:00Z"
 
 async def add_user(request: Request, iam: Iam) -> None:
     """Create a user, or set its secret key. As in MinIO, this enables a disabled user."""
-    name, identity = request.parameter("accessKey"), request.x.identity
+    name = request.parameter("accessKey")
+    identity = request.x.identity
     check_name(name, "user", "XMinioAdminInvalidAccessKey")
     if identity.user is not None and identity.user.name == identity.access_key == name:
         iam = await with_own_rights(request, iam)
@@ -80,7 +81,8 @@ async def set_user_status(request: Request, iam: Iam) -> None:
 
 async def _other_user(request: Request, iam: Iam, action: str) -> str:
     """The user in the query. Raises MinioError for the caller and for the root user."""
-    name, caller = request.parameter("accessKey"), request.x.identity.user
+    name = request.parameter("accessKey")
+    caller = request.x.identity.user
     await iam.authorize(action, UserName=name)
     if name == root_name(request) or (caller is not None and caller.name.lower() == name.lower()):
         raise MinioError("XMinioAdminInvalidArgument", "This call cannot change the caller or the root user.")

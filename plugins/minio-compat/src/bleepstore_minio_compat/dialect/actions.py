@@ -75,7 +75,8 @@ def required_actions(operation: str, needed: list[str], related: list[str]) -> t
     action = needed[0]
     if operation in _WITH_TAGS and action in _INSTEAD_OF_TAGGING:
         action = _INSTEAD_OF_TAGGING[action]
-        needed, related = [action], []
+        needed = [action]
+        related = []
     if action == "s3:PutObject":
         return [action], []  # tags and ACL headers need no right
     if action == "s3:GetObjectVersion":

@@ -27,7 +27,8 @@ _Read: TypeAlias = Callable[[Access, ConditionValue, str], _Readings]
 """The arguments are the access, the value by AWS's rules, and the name of the tag in the key."""
 
 _COPY_SOURCE = "s3:x-amz-copy-source"
-_REQUEST_TAG, _TAG_KEYS = "s3:requestobjecttag/", "s3:requestobjecttagkeys"
+_REQUEST_TAG = "s3:requestobjecttag/"
+_TAG_KEYS = "s3:requestobjecttagkeys"
 _LOADS_TAGS = frozenset({"GetObject", "GetPart", "HeadObject", "GetObjectTagging", "DeleteObjectTagging"})
 """Only these operations give conditions the stored tags of their object."""
 _COPIES = frozenset({"CopyObject", "UploadPartCopy"})

@@ -38,7 +38,8 @@ def narrower_denies(policy: Any) -> Iterator[NarrowerDeny]:
     for number, statement in enumerate(statements if isinstance(statements, list) else [statements], 1):
         if not isinstance(statement, dict):
             continue
-        is_deny, sid = statement.get("Effect") == "Deny", str(statement.get("Sid") or "")[:64]
+        is_deny = statement.get("Effect") == "Deny"
+        sid = str(statement.get("Sid") or "")[:64]
         name = f"the {'deny' if is_deny else 'allow'} in statement {number}" + (f" ({sid})" if sid else "")
         actions, resources = ("Action", "Resource") if is_deny else ("NotAction", "NotResource")
         additions = {

@@ -87,7 +87,8 @@ def _of_user(elements: Statement) -> Iterator[Statement]:
     elements.pop("Principal", None)  # MinIO ignores it
     elements = json.loads(_USER_ID.sub("${aws:username}", json.dumps(elements)))
     statement = _with_requests(_with_literal_variables(elements, _OF_PROVIDERS))
-    allow, element = statement.get("Effect") == "Allow", _action_element(statement)
+    allow = statement.get("Effect") == "Allow"
+    element = _action_element(statement)
     actions = statement[element] = ["*" if action == "*:*" else action for action in statement[element]]
     of_admin = [action.lower() for action in actions if action.lower().startswith("admin:")]
     common = {name: value for name, value in statement.items() if name in ("Sid", "Effect", "Condition")}
@@ -143,7 +144,8 @@ def _action_element(statement: Statement) -> str:
 
 def _with_requests(statement: Statement) -> Statement:
     """The statement with AWS's actions and resources for all requests that it is about at MinIO."""
-    allow, element = statement.get("Effect") == "Allow", _action_element(statement)
+    allow = statement.get("Effect") == "Allow"
+    element = _action_element(statement)
     actions = texts_of(statement, element)
     if allow is (element == "NotAction"):
         statement[element] = with_governed(actions, ALSO_DENIES)

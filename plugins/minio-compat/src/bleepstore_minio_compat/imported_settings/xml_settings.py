@@ -37,7 +37,8 @@ def _complete_filter(rule: Element) -> None:
     for tag in rule.iterfind("Filter//Tag"):
         if tag.find("Value") is None:
             SubElement(tag, "Value")
-    conditions, prefix = rule.find("Filter"), rule.find("Prefix")
+    conditions = rule.find("Filter")
+    prefix = rule.find("Prefix")
     if conditions is None and prefix is None:
         SubElement(rule, "Filter")
     elif conditions is not None and prefix is not None and conditions.find(".//Prefix") is None:
@@ -75,7 +76,8 @@ def _remove_actions(rule: Element) -> Iterator[str]:
 def notification(root: Element) -> Iterator[str]:
     for rule in list(root):
         for condition in rule.iterfind("Filter/S3Key/FilterRule"):
-            name, value = condition.findtext("Name", ""), condition.find("Value")
+            name = condition.findtext("Name", "")
+            value = condition.find("Value")
             if value is None or not value.text:
                 continue
             text = value.text.rstrip("*") if name == "prefix" else value.text.lstrip("*")

@@ -35,7 +35,8 @@ def set_anonymous(invocation: Invocation, output: Output) -> None:
 async def _change_policy(
     target: Target, permission: str, argument: str, output: Output, client: Client
 ) -> None:
-    path, query = f"/{target.bucket}", {"policy": ""}
+    path = f"/{target.bucket}"
+    query = {"policy": ""}
     try:
         stored = json.loads(await (await client.request("GET", path, query)).read())
     except ValueError:

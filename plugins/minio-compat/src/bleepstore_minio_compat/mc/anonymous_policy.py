@@ -16,7 +16,9 @@ WRITE = frozenset(
 )
 PERMISSIONS = {"private": frozenset[str](), "public": READ | WRITE, "download": READ, "upload": WRITE}
 """The actions on objects."""
-LOCATE, LIST, LIST_UPLOADS = "s3:GetBucketLocation", "s3:ListBucket", "s3:ListBucketMultipartUploads"
+LOCATE = "s3:GetBucketLocation"
+LIST = "s3:ListBucket"
+LIST_UPLOADS = "s3:ListBucketMultipartUploads"
 _EVERYBODY = ("*", {"AWS": "*"}, {"AWS": ["*"]})
 
 
@@ -32,7 +34,8 @@ class AnonymousPolicy:
     """The policy of a bucket. ``document`` is one that the server has accepted, or empty."""
 
     def __init__(self, bucket: str, document: Mapping[str, Any]) -> None:
-        self._bucket, self._document = f"arn:aws:s3:::{bucket}", document
+        self._bucket = f"arn:aws:s3:::{bucket}"
+        self._document = document
         self.grants: set[Grant] = set()
         self.others: list[Any] = []
         for statement in _listed(document.get("Statement", [])):
@@ -43,7 +46,8 @@ class AnonymousPolicy:
 
     def set(self, prefix: str, permission: str) -> None:
         """Replace the grants for exactly this prefix. Those for shorter and longer prefixes stay."""
-        objects, actions = f"{self._bucket}/{prefix}*", PERMISSIONS[permission]
+        objects = f"{self._bucket}/{prefix}*"
+        actions = PERMISSIONS[permission]
         listing = Grant(LIST, self._bucket, prefix)
         self.grants -= {listing, *(Grant(action, objects) for action in READ | WRITE)}
         remaining = {grant.action for grant in self.grants if grant.resource != self._bucket}

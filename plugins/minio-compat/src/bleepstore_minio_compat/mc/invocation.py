@@ -44,7 +44,8 @@ NOT_MINIO = (
     "own, or use 'bleepstore --help'; see docs/from-minio/compose.md#commands-in-the-container"
 )
 _WITH_VALUE = ("config-dir", "api", "path", "region")
-_TRUE, _FALSE = ("1", "t", "true"), ("0", "f", "false")
+_TRUE = ("1", "t", "true")
+_FALSE = ("0", "f", "false")
 
 
 class Invocation(NamedTuple):

@@ -75,7 +75,8 @@ async def _as_folder(client: Client, bucket: str, prefix: str) -> str:
 async def _list_objects(
     client: Client, output: Output, bucket: str, prefix: str, delimiter: str, shown_before: str = ""
 ) -> None:
-    start, after = prefix.rfind("/") + 1, ""
+    start = prefix.rfind("/") + 1
+    after = ""
     while True:
         page = await client.list_objects(bucket, prefix, delimiter, after)
         for entry in (*page.objects, *(Object(key=folder, storage_class="") for folder in page.folders)):

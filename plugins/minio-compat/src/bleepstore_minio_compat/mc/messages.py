@@ -15,7 +15,8 @@ class Failure(Exception):
 
     def __init__(self, message: str, cause: str = "") -> None:
         super().__init__(f"{message} {cause}".rstrip())
-        self.message, self.cause = message, cause
+        self.message = message
+        self.cause = cause
 
 
 @dataclass

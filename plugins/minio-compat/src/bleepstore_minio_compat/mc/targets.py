@@ -61,7 +61,8 @@ class Target:
         context = ssl.create_default_context()
         # The certificate of this container's server is for its public name.
         if self.is_own_server or "insecure" in self.options:
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
             return context
         for path in Aliases(self.options).directory.glob("certs/CAs/*"):
             try:

@@ -19,7 +19,8 @@ from bleepstore_minio_compat.start.command_line import PAGE
 from bleepstore_minio_compat.start.variables import Defaults
 
 BUCKETS = "MINIO_DEFAULT_BUCKETS"
-API_PORT, CONSOLE_PORT = "MINIO_API_PORT_NUMBER", "MINIO_CONSOLE_PORT_NUMBER"
+API_PORT = "MINIO_API_PORT_NUMBER"
+CONSOLE_PORT = "MINIO_CONSOLE_PORT_NUMBER"
 DISTRIBUTED = "MINIO_DISTRIBUTED_MODE_ENABLED"
 
 
@@ -31,7 +32,8 @@ class Bitnami:
     """
 
     def __init__(self, environ: Mapping[str, str], *, is_enabled: bool) -> None:
-        self._environ, self._is_enabled = environ, is_enabled
+        self._environ = environ
+        self._is_enabled = is_enabled
         self.read = {BUCKETS}
         """The names of the variables that have a meaning."""
         self.defaults: Defaults = {}

@@ -39,7 +39,8 @@ class BucketFolders:
     """The folders of a data directory. ``is_running``: the server has started, after :meth:`starting`."""
 
     def __init__(self, directory: Path, *, is_running: bool = False) -> None:
-        self._directory, self._pending = directory, directory / PENDING
+        self._directory = directory
+        self._pending = directory / PENDING
         self._invalid: list[str] = []
         self._with_files: list[str] = []
         self._is_new_store = not os.path.lexists(directory / DATABASE)
@@ -57,7 +58,8 @@ class BucketFolders:
 
     def new_buckets(self) -> list[str]:
         """The buckets for the folders that have appeared since the last call."""
-        before, now = self._seen, _folders_in(self._directory)
+        before = self._seen
+        now = _folders_in(self._directory)
         self._seen = before if now is None else now
         return sorted(self._buckets_among(self._seen - before))
 
@@ -97,7 +99,8 @@ class BucketFolders:
                 ", ".join(self._with_files),
                 directory,
             )
-        self._invalid, self._with_files = [], []
+        self._invalid = []
+        self._with_files = []
         # A refused start must leave an empty directory empty.
         if self._seen != self._recorded and (self._seen or not self._is_new_store):
             self._recorded = self._seen

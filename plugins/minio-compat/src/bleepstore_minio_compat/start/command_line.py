@@ -51,7 +51,8 @@ class CommandLine:
 
 def parse(arguments: Sequence[str]) -> CommandLine:
     """Raises CommandFailed. Like MinIO, it refuses an unknown option: the next word could be its value."""
-    parsed, words = CommandLine(), iter(arguments)
+    parsed = CommandLine()
+    words = iter(arguments)
     for word in words:
         if not word.startswith("-"):
             parsed.drives.append(word)

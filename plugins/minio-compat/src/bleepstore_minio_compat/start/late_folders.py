@@ -42,7 +42,8 @@ async def watch(directory: str, services: Services) -> None:
 
 
 async def _create(services: Services, name: str) -> None:
-    region, owner = services.settings.server.region, services.accounts.first.id
+    region = services.settings.server.region
+    owner = services.accounts.first.id
     region = "us-east-1" if region == ANY_REGION else region
     try:
         await services.metadata.apply(CreateBucket(**services.stamp(), name=name, owner=owner, region=region))

@@ -68,7 +68,8 @@ class Server(Launcher):
 
     def __init__(self, command_line: CommandLine) -> None:
         """Raises CommandFailed."""
-        self._command_line, self._options = command_line, command_line.options
+        self._command_line = command_line
+        self._options = command_line.options
         self.json_logs = command_line.switches.get("json", False)
         self._variables = Variables(os.environ)
         # As in MinIO, the variable has priority over the command line.
@@ -80,7 +81,8 @@ class Server(Launcher):
             self._use(Path(self._named))
 
     def _use(self, directory: Path) -> None:
-        self._directory, self._has_directory = directory, True
+        self._directory = directory
+        self._has_directory = True
         self._folders = BucketFolders(directory)
         # A store that ``serve`` has created keeps its key file.
         self._has_outer_key_file = os.path.lexists(f"{directory.absolute()}.key")

@@ -106,7 +106,9 @@ class VolumeSource(ImportSource):
 
     def _bucket(self, name: str) -> SourceBucket:
         bucket = self._volume.bucket(name)
-        settings, problem, max_bytes = dict(bucket.settings), bucket.problem, None
+        settings = dict(bucket.settings)
+        problem = bucket.problem
+        max_bytes = None
         has_only_targets = bucket.has_targets and "replication" not in settings
         omitted = {"replication targets": "add them to replication.targets"} if has_only_targets else {}
         try:

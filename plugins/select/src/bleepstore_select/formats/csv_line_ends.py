@@ -10,7 +10,10 @@ from bleepstore_select.select_request import Serialization
 from bleepstore_select.sql.typed_values import quoted
 
 LINE_ENDS = ("\n", "\r\n", "\r")
-_LF, _CR, _DELIMITER, _ESCAPE = "\ufdd0", "\ufdd1", "\ufdd3", "\ufdd4"
+_LF = "\ufdd0"
+_CR = "\ufdd1"
+_DELIMITER = "\ufdd3"
+_ESCAPE = "\ufdd4"
 _ESCAPED = {mark: _ESCAPE + chr(0xFDE0 + n) for n, mark in enumerate((_ESCAPE, _LF, _CR, _DELIMITER))}
 """Replacements for noncharacters that the object itself has."""
 

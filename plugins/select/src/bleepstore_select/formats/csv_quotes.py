@@ -23,7 +23,8 @@ class QuoteCheck:
         self._quoted_delimiters = options.quoted_delimiters
         characters = (options.quote or '"', options.escape or '"', options.field_delimiter)
         quote, escape, delimiter = (re.escape(character) for character in characters)
-        escaped, plain = quote * 2 if escape == quote else f"{escape}.", f"[^{quote}{escape}]*+"
+        escaped = quote * 2 if escape == quote else f"{escape}."
+        plain = f"[^{quote}{escape}]*+"
         field = f"{quote}{plain}(?>{escaped}{plain})*+{quote}"
         in_unquoted_field = rf"(?<=[^\r\n])(?<!{delimiter})(?<!{delimiter} )(?<![\r\n] )(?<!\A ){quote}"
         # The first alternative only saves time if all fields are quoted.

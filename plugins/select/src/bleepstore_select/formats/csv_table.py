@@ -62,7 +62,9 @@ class CsvTable(Table):
         start = channel.read(0, self._limit if self._options.header != "NONE" else 4096)
         channel.scanned = 0
         text_stream.check_start(start)
-        delimiter, header, header_end = self._delimiter(start), list[str](), 0
+        delimiter = self._delimiter(start)
+        header = list[str]()
+        header_end = 0
         if self._options.header != "NONE":
             for line in start.split(delimiter):
                 header_end += len(line) + len(delimiter)
@@ -81,10 +83,13 @@ class CsvTable(Table):
 
     def _lines(self, blocks: Iterable[bytes]) -> Iterator[bytes]:
         """Blocks of whole records, each in one line, and without comments."""
-        comment, in_quotes, unfinished = self._options.comment.encode(), False, b""
+        comment = self._options.comment.encode()
+        in_quotes = False
+        unfinished = b""
         comments = re.compile(rb"(?<![^\r\n])" + re.escape(comment) + rb"[^\r\n]*\r?\n?")
         for block in map(self._line_ends.in_block, blocks):
-            kept, start = [unfinished], 0
+            kept = [unfinished]
+            start = 0
             if comment and comment in block and _begins_line(comment, block):
                 for match in comments.finditer(block):
                     in_quotes = self._keep(block[start : match.start()], kept, in_quotes=in_quotes)
@@ -155,7 +160,8 @@ class CsvTable(Table):
         )
 
     def notes(self) -> list[str]:
-        width, rows = len(self._names), enumerate(filter(None, self._sample[:NOTE_RECORDS]), 1)
+        width = len(self._names)
+        rows = enumerate(filter(None, self._sample[:NOTE_RECORDS]), 1)
         number = next((number for number, row in rows if width and "".join(row[width:]).strip()), None)
         if number is None:
             return []

@@ -80,7 +80,8 @@ def whole_text(channel: ServerChannel, compression: str, encoding: str = "utf-8"
 
 
 def _in_utf8(pieces: Iterable[bytes], encoding: str) -> Iterator[bytes]:
-    decoder, offset = codecs.getincrementaldecoder(encoding)(), 0
+    decoder = codecs.getincrementaldecoder(encoding)()
+    offset = 0
     try:
         for piece in pieces:
             if text := decoder.decode(piece):

@@ -39,7 +39,8 @@ def calculate(left: Value, operator: str, right: Value) -> Value:
 
 
 def _exact_or_float(left: Value, operator: str, right: Value) -> str:
-    first, second = as_integer(left), as_integer(right)
+    first = as_integer(left)
+    second = as_integer(right)
     exact = _quotient(first, second) if operator == "/" else f"CAST({first} {operator} {second} AS VARCHAR)"
     return f"coalesce({exact}, CAST({as_float(left)} {operator} {as_float(right)} AS VARCHAR))"
 
@@ -48,7 +49,9 @@ def _quotient(dividend: str, divisor: str) -> str:
     """The text of a quotient of integers; NULL if a float has at least as many correct digits."""
 
     def text(a: Value, b: Value) -> str:
-        whole, rest, decimal = f"({a.sql} // {b.sql})", f"({a.sql} % {b.sql})", SQL_TYPES["decimal"]
+        whole = f"({a.sql} // {b.sql})"
+        rest = f"({a.sql} % {b.sql})"
+        decimal = SQL_TYPES["decimal"]
         return (
             f"CASE WHEN {rest} = 0 THEN CAST({whole} AS VARCHAR) "
             f"WHEN abs({a.sql}) > {_EXACT_FLOATS} AND abs({whole}) BETWEEN 1e6 AND 1e27 "
@@ -68,14 +71,16 @@ def total(name: str, value: Value) -> Value:
         return _sum(value)
     if value.type not in ("json", "number"):
         return Value(f"{name}({value.sql})", value.type)
-    integer, rounded = f"CAST({name}({as_integer(value)}) AS VARCHAR)", f"{name}({as_float(value)})"
+    integer = f"CAST({name}({as_integer(value)}) AS VARCHAR)"
+    rounded = f"{name}({as_float(value)})"
     return _integer_if(f"CAST({integer} AS DOUBLE) = {rounded}", integer, rounded)
 
 
 def _sum(value: Value) -> Value:
     if value.type in ("int", "decimal", "float"):
         return Value(f"sum({value.sql})", value.type)
-    integers, floats = as_integer(value), as_float(value)
+    integers = as_integer(value)
+    floats = as_float(value)
     all_integers = f"count({integers}) = count({floats})"
     return _integer_if(all_integers, f"CAST(sum({integers}) AS VARCHAR)", f"sum({floats})")
 

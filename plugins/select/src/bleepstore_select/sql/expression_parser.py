@@ -57,7 +57,8 @@ class ExpressionParser:
         return self._comparison()
 
     def _comparison(self) -> Node:
-        cursor, left = self._cursor, self._concatenation()
+        cursor = self._cursor
+        left = self._concatenation()
         while True:
             if token := cursor.accept("=", "<>", "!=", "<", "<=", ">", ">="):
                 left = Node("compare", token.position, (left, self._concatenation()), token.text)
@@ -141,9 +142,11 @@ class ExpressionParser:
 
     def steps(self) -> tuple[Step, ...]:
         """The rest of a path."""
-        cursor, steps = self._cursor, []
+        cursor = self._cursor
+        steps = []
         while opening := cursor.accept(".", "["):
-            token, dot = cursor.peek(), opening.text == "."
+            token = cursor.peek()
+            dot = opening.text == "."
             if token.keyword == "*":
                 steps.append(Step(".*" if dot else "[*]"))
             elif dot and token.kind in ("word", "name"):
@@ -161,7 +164,8 @@ class ExpressionParser:
 
     def _case(self, start: Token) -> Node:
         """The arguments are pairs of condition and result, and then the result of ELSE."""
-        cursor, arguments = self._cursor, []
+        cursor = self._cursor
+        arguments = []
         subject = None if cursor.peek().keyword == "WHEN" else self.expression()
         when: Token | None = cursor.expect("WHEN", "ParseExpectedWhenClause")
         while when:

@@ -139,7 +139,8 @@ def _to_string(time: Value, pattern: Node) -> Value:
 
 
 def _pattern_part(part: str, pattern: Node) -> str:
-    letter, count = part[0], len(part)
+    letter = part[0]
+    count = len(part)
     if part in _STRFTIME:
         return f"strftime(t.time, '{_STRFTIME[part]}')"
     if part == "MMMMM":

@@ -37,7 +37,9 @@ class Token(NamedTuple):
 
 
 def _tokens(expression: str) -> Iterator[Token]:
-    offset, line, line_start = 0, 1, 0
+    offset = 0
+    line = 1
+    line_start = 0
     while offset < len(expression):
         position = Position(line, offset - line_start + 1)
         match = _TOKEN.match(expression, offset)
@@ -45,7 +47,8 @@ def _tokens(expression: str) -> Iterator[Token]:
             if expression[offset] in "'\"`":
                 raise QueryError("LexerInvalidLiteral", "No closing quote for the quote", position)
             raise QueryError("LexerInvalidChar", f"Invalid character {expression[offset]!r}", position)
-        kind, text = match.lastgroup or "", match[0]
+        kind = match.lastgroup or ""
+        text = match[0]
         if kind == "symbol" and expression.startswith("/*", offset):
             # Without this error, each further /* would search the rest of the expression again.
             raise QueryError("LexerInvalidLiteral", "No closing */ for the comment", position)

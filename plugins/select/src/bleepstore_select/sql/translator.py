@@ -25,7 +25,8 @@ MAX_SQL = 4_000_000
 MAX_DIGITS = 38
 MAX_NOTED_EQUALITIES = 20
 """Each reads the sample of a column."""
-MIN_SCALE, MAX_SCALE = 10, 28
+MIN_SCALE = 10
+MAX_SCALE = 28
 _WILDCARDS = ("[*]", ".*")
 _CONSTANTS = {
     "TRUE": Value("true", "bool"),
@@ -54,7 +55,8 @@ class Translator:
         """Names and values of the SELECT list."""
         if not self._statement.items:
             return self._table.all_columns()
-        self._aggregate_allowed, items = True, []
+        self._aggregate_allowed = True
+        items = []
         for number, (node, alias) in enumerate(self._statement.items, 1):
             name = node.path[-1].text if node.path and node.path[-1].is_name else f"_{number}"
             items.append((name if alias is None else alias, self._value(node)))
@@ -143,11 +145,13 @@ class Translator:
     def _in_array(self, value: Value, array: Node) -> Value:
         """``value IN s.tags``, ``IN s.tags[*]`` or ``IN s.items[*].name``; NULL without such an array."""
         end = next((at for at, step in enumerate(array.path) if step.kind in _WILDCARDS), len(array.path))
-        start, steps = self._value(array._replace(path=array.path[:end])), array.path[end:] or (Step("[*]"),)
+        start = self._value(array._replace(path=array.path[:end]))
+        steps = array.path[end:] or (Step("[*]"),)
         if start.type != "json":
             message = "IN needs a list in parentheses, or an array of a JSON or Parquet object"
             raise QueryError("InvalidDataType", message, array.position)
-        kind, wildcard = "OBJECT" if steps[0].kind == ".*" else "ARRAY", f"'${steps[0].kind}'"
+        kind = "OBJECT" if steps[0].kind == ".*" else "ARRAY"
+        wildcard = f"'${steps[0].kind}'"
         elements = bound(
             start.sql, lambda v: f"CASE WHEN json_type({v}) = '{kind}' THEN json_extract({v}, {wildcard}) END"
         )
@@ -164,24 +168,28 @@ class Translator:
     def _path(self, node: Node) -> Value:
         if self._aggregate_allowed:
             self._plain_column = self._plain_column or node
-        path, record = node.path, self._table.record
+        path = node.path
+        record = self._table.record
         if any(step.kind in _WILDCARDS for step in path):
             message = "Wildcards are allowed only in FROM and directly after IN"
             raise QueryError("ParseInvalidPathComponent", message, node.position)
         if self._is_table(path[0].text) and record is not None:
             if not path[1:]:
                 return Value(f"json({record.sql})", "json")  # without the line breaks of the object
-            value, rest = record, path[1:]
+            value = record
+            rest = path[1:]
         else:
             start = 1 if self._is_table(path[0].text) and path[1:] and path[1].is_name else 0
-            value, rest = self._table.column(path[start], node.position), path[start + 1 :]
+            value = self._table.column(path[start], node.position)
+            rest = path[start + 1 :]
         for step in rest:
             value = Value(member(value.sql, *step), "json") if value.type == "json" else MISSING
         return value
 
     def _is_table(self, name: str) -> bool:
         """If the table has no alias, the last name in the path after ``S3Object`` stands for the record."""
-        alias, path = self._statement.alias, self._statement.source.path
+        alias = self._statement.alias
+        path = self._statement.source.path
         if alias is None and self._table.record is not None:
             alias = path[-1].text if path and path[-1].is_name else "_1"
         return name.lower() in ("s3object", (alias or "s3object").lower())

@@ -193,7 +193,8 @@ class KeyProviderKit:
         arns = [await provider.describe(key) for key in keys]
 
         async def round_trip(n: int) -> bytes:
-            arn, context = arns[n % 2], {"n": str(n)}
+            arn = arns[n % 2]
+            context = {"n": str(n)}
             return await provider.unwrap(arn, await provider.wrap(arn, bytes([n]) * 32, context), context)
 
         async with asyncio.timeout(self.timeout):

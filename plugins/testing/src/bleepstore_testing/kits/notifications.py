@@ -178,7 +178,8 @@ class NotificationTargetKit:
         self, broker: Broker, target: NotificationTarget, make_target: TargetFactory
     ) -> None:
         """The broker may drop the second message, because it knows the id."""
-        notification, last = new_notification('{"n": 1}'), new_notification('{"n": 2}')
+        notification = new_notification('{"n": 1}')
+        last = new_notification('{"n": 2}')
         await self.deliver(target, notification, notification)
         restarted = make_target()
         await self.deliver(restarted, notification, last)

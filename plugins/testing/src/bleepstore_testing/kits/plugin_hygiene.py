@@ -155,7 +155,8 @@ class PluginHygiene:
 
 def _private_part(name: str) -> str:
     """The package if plugins may import none of its modules, or else the private module or name."""
-    package, module = name.partition(".")[0], module_of(name)
+    package = name.partition(".")[0]
+    module = module_of(name)
     if package not in IMPORTABLE:
         return package
     return name if may_import(module) else module

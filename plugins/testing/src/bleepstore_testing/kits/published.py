@@ -56,7 +56,8 @@ IMPORTABLE = frozenset({name.partition(".")[0] for name in PUBLISHED} | {"sqlite
 
 def may_import(name: str) -> bool:
     """Whether a plugin may import a name below ``bleepstore``, such as ``storage.native.NativeBackend``."""
-    parts, module = name.split("."), module_of(name)
+    parts = name.split(".")
+    module = module_of(name)
     if any(part.startswith("_") for part in parts):
         return name == "__version__"
     if parts[0] in ("*", "sqlite", *VERSION_1):

@@ -190,7 +190,8 @@ class NativeMemoryBackend(NativeBackend):
         self, bucket: str, *, prefix: str = "", after: str = ""
     ) -> AsyncIterator[UpstreamObject]:
         """List objects in the order of their UTF-8 bytes, one page per call."""
-        begin, last = f"{bucket}/{prefix}", after.encode()
+        begin = f"{bucket}/{prefix}"
+        last = after.encode()
         while True:
             await self.reach("objects", begin)
             there = sorted((name.encode(), name) for name in self.upstream.objects if name.startswith(begin))
@@ -230,7 +231,8 @@ class NativeMemoryStaged(NativeStaged):
         self.name = name
         self.target = target
         self.blob_name = backend.name_of(target.bucket, target.key)
-        self._backend, self._upstream = backend, backend.upstream
+        self._backend = backend
+        self._upstream = backend.upstream
         self._published: Blob | None = None
         self._etag = ""
         self._begin()
@@ -392,7 +394,8 @@ class NativeMemoryReader(BlobReader):
     """A span of one state of an object."""
 
     def __init__(self, backend: NativeMemoryBackend, name: str, data: bytes) -> None:
-        self._backend, self._name = backend, name
+        self._backend = backend
+        self._name = name
         self._data = data
 
     async def __aiter__(self) -> AsyncIterator[bytes]:

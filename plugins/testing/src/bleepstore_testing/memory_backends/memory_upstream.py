@@ -100,8 +100,11 @@ class Upstream:
         longest: int | None = None,
         page: int = 1000,
     ) -> None:
-        self.content_tokens, self.parts_are_blobs, self.copies = content_tokens, parts_are_blobs, copies
-        self.longest, self.page = longest, page
+        self.content_tokens = content_tokens
+        self.parts_are_blobs = parts_are_blobs
+        self.copies = copies
+        self.longest = longest
+        self.page = page
         self.store_id = ""
         self.objects: dict[str, Held] = {}
         """Objects by the names of their blobs: ``bucket/key``."""

@@ -112,7 +112,8 @@ def _decorate_class(kind: Any, use: NewUse) -> None:
 
 def _cover_unittest_steps(kind: Any) -> None:
     """A use lasts from ``setUp`` to the last cleanup of a test, and another one as long as the class."""
-    run, set_up_class = _Original(kind, "run"), _Original(kind, "setUpClass")
+    run = _Original(kind, "run")
+    set_up_class = _Original(kind, "setUpClass")
 
     def run_in_use(test: Any, *arguments: Any, **options: Any) -> Any:
         with ExitStack() as stack:
@@ -162,7 +163,9 @@ class _Original:
     """A method of a class before it was replaced. The class may have inherited it, or not have had it."""
 
     def __init__(self, kind: type, name: str) -> None:
-        self._kind, self._name, self._own = kind, name, vars(kind).get(name)
+        self._kind = kind
+        self._name = name
+        self._own = vars(kind).get(name)
 
     def of(self, owner: Any) -> Any:
         """The method of an instance or a subclass, or ``None``."""

@@ -68,7 +68,8 @@ class _Ageing:
             await prepare(self._services, self._bucket)
         # A restore gets its events before a rule removes its version.
         changes = sorted(self._due.changes.items(), key=lambda item: (item[0] != "restores", item[0]))
-        remaining, steps = milliseconds, 0
+        remaining = milliseconds
+        steps = 0
         while remaining:
             steps += 1
             step = remaining if steps == MAX_STEPS else await self._next_step(remaining, is_first=steps == 1)
@@ -85,7 +86,8 @@ class _Ageing:
         return min([remaining, *(max(time, 1) for time in times if time or is_first)])
 
     async def _move(self, step: int, remaining: int) -> None:
-        services, bucket = self._services, self._bucket
+        services = self._services
+        bucket = self._bucket
         command = AgeBucket(**services.stamp(), bucket=bucket.id, milliseconds=step, remaining=remaining)
         try:
             await services.metadata.apply(command)

@@ -35,7 +35,8 @@ class Leniency:
         """
         if not self.is_on or not PROXY_HEADERS.isdisjoint(x.headers):
             return False
-        peer, domains = read_address(x.client), x.services.settings.server.domains
+        peer = read_address(x.client)
+        domains = x.services.settings.server.domains
         is_local = peer is not None and peer.is_loopback and is_private_name(x.host, domains)
         return is_local and x.headers.get("user-agent") != CONSOLE
 
@@ -75,7 +76,8 @@ class Leniency:
 
 
 async def set_leniency(call: Call) -> Json:
-    leniency, lenient = call.services.shared.get(Leniency), call.content["lenient"]
+    leniency = call.services.shared.get(Leniency)
+    lenient = call.content["lenient"]
     if leniency is None:
         text = "Only a server that was started with --lenient (server.lenient) has this call."
         raise AdminError("NotImplemented", text)

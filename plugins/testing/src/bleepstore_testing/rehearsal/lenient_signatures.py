@@ -133,7 +133,8 @@ class _LenientV4(_AnyClockV4):
     ) -> Signer:
         access_key, *scope = credential.rsplit("/", 4)
         if await _is_unchecked(x, access_key, token):
-            credential, token = "/".join([x.services.settings.auth.access_key, *scope]), ""
+            credential = "/".join([x.services.settings.auth.access_key, *scope])
+            token = ""
         return await super()._signer(x, credential, token, signed, date, fault)
 
     def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:

@@ -26,7 +26,8 @@ class LoggedEntry(S3Entry):
     async def _serve(
         self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter
     ) -> None:
-        self._unreported[x], whole = writer, False
+        self._unreported[x] = writer
+        whole = False
         try:
             await super()._serve(partial(self._report_and_answer, answer), x, pairs, receive, writer)
             whole = True

@@ -39,7 +39,9 @@ async def list_recorded_requests(call: Call) -> Json:
 
 
 def _listed(request: Json, *, with_details: bool) -> Json:
-    time, cause, details = request["time"], request["cause"], request["details"]
+    time = request["time"]
+    cause = request["cause"]
+    details = request["details"]
     return {
         **request,
         "time": f"{iso(time)[:-1]}.{time % 1000:03}Z",
@@ -54,7 +56,8 @@ def _selection(call: Call) -> Callable[[Json], bool]:
     operations = recorded_operations(call.services, names)
     status = call.number("status", 0, minimum=100, maximum=599)
     user = call.query.get("user")
-    is_bucket, is_key = _pattern(call, "bucket"), _pattern(call, "key")
+    is_bucket = _pattern(call, "bucket")
+    is_key = _pattern(call, "key")
 
     def matches(request: Json) -> bool:
         return (

@@ -25,7 +25,9 @@ class Events:
         self, server: _Server, bucket: str, arn: str | None = None, *, after: int | None = None
     ) -> None:
         """``after``: the position at which the events begin, by default the present one."""
-        self._server, self._bucket, self._arn = server, bucket, arn
+        self._server = server
+        self._bucket = bucket
+        self._arn = arn
         self._records: list[Record] = []
         reply = server._read_events(bucket, "start", 0, arn)
         self._first = self._last = reply["position"] if after is None else after
@@ -57,7 +59,8 @@ class Events:
         from urllib.parse import unquote_plus
 
         now = self._read()
-        end, wanted = now + timeout, name.removeprefix("s3:").rstrip("*")
+        end = now + timeout
+        wanted = name.removeprefix("s3:").rstrip("*")
         while True:
             for record in self._records:
                 if record["eventName"].startswith(wanted) and key in (

@@ -34,7 +34,9 @@ class Fault:
 
     def __init__(self, server: _Server, call: str, members: Mapping[str, Any], *, required: bool) -> None:
         """Create the fault in the server. ``call``: the text of the call, for messages."""
-        self._server, self._call, self._required = server, call, required
+        self._server = server
+        self._call = call
+        self._required = required
         self._state = server._rehearse("POST", "rehearsal", "faults", content=members)
         self.id = self._state["id"]
         self._lock = RLock()

@@ -139,7 +139,8 @@ class _AwaitedTransport(_SocketTransport):
     """Suspends until the reply begins. It uses no timer, because the test may have frozen the clock."""
 
     async def _wait_for_reply(self, connection: socket.socket) -> None:
-        loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        is_readable = asyncio.Event()
         try:
             loop.add_reader(connection.fileno(), is_readable.set)
         except NotImplementedError:  # the default loop of Windows, where a read of no bytes waits for data

@@ -61,11 +61,9 @@ class _Redirections:
 
     def _follow_newest(self) -> None:
         target = next(reversed(self._targets.values()))
-        self.endpoint, self.access_key, self.secret_key = (
-            target.endpoint,
-            target.access_key,
-            target.secret_key,
-        )
+        self.endpoint = target.endpoint
+        self.access_key = target.access_key
+        self.secret_key = target.secret_key
         os.environ[VARIABLE] = self.endpoint
 
     def _with_variable(self, name: str) -> dict[str, Any]:

@@ -20,7 +20,8 @@ def report_lines(requests: Sequence[Request], with_details: int) -> list[str]:
     detailed = failed[max(len(failed) - with_details, 0) :]
     lines: list[str] = []
     for request in requests:
-        reason, cause = request.reason or "", request.cause
+        reason = request.reason or ""
+        cause = request.cause
         is_repeated = cause and (reason in cause or "Check your key and signing method" in reason)
         lines.append(str(replace(request, reason=None) if is_repeated else request))
         if cause:

@@ -374,5 +374,6 @@ class Environment(dict[str, str]):
 def _replace_default_session(session: object) -> object:
     """Returns the earlier default session of boto3. If boto3 is not imported, there is none."""
     names = getattr(sys.modules.get("boto3"), "__dict__", {})
-    earlier, names["DEFAULT_SESSION"] = names.get("DEFAULT_SESSION"), session
+    earlier = names.get("DEFAULT_SESSION")
+    names["DEFAULT_SESSION"] = session
     return earlier

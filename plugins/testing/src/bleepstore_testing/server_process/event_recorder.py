@@ -70,7 +70,8 @@ class EventRecorder:
     def __init__(self, services: Services) -> None:
         self.position = 0
         """The seq of the last collected event."""
-        self._services, self._metadata = services, services.metadata
+        self._services = services
+        self._metadata = services.metadata
         self._recordings: dict[str, Recording] = {}
         self._has_sink = False
         self._lock = asyncio.Lock()
@@ -78,7 +79,8 @@ class EventRecorder:
 
     async def reset_for_tests(self) -> None:
         """Called by ``reset(initial=True)``, which has removed the sink."""
-        self._recordings, self._has_sink = {}, False
+        self._recordings = {}
+        self._has_sink = False
 
     async def prepare(self, bucket: BucketRecord) -> Recording:
         """Record the events of a bucket as soon as it has a notification configuration."""

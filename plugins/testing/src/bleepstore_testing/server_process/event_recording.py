@@ -74,8 +74,11 @@ async def _answer(x: Exchange, handler: Handler) -> Reply:
 
 async def _read(x: Exchange) -> dict[str, Any]:
     """Raises S3Error NoSuchBucket."""
-    recorder, clock = _recorder(x.services), asyncio.get_running_loop().time
-    name, arn, after = x.query["bucket"], x.query.get("arn"), x.query[RECORDED_EVENTS]
+    recorder = _recorder(x.services)
+    clock = asyncio.get_running_loop().time
+    name = x.query["bucket"]
+    arn = x.query.get("arn")
+    after = x.query[RECORDED_EVENTS]
     end = clock() + float(x.query.get("wait", "0"))
     bucket = await x.services.metadata.bucket(name)
     if bucket is None:

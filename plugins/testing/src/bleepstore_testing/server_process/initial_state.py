@@ -77,7 +77,8 @@ class _Resets:
 
     async def _end_requests(self, services: Services) -> None:
         """Release held requests, and let running writes end. Otherwise they would follow the reset."""
-        faults, log = ActiveFaults.of(services), RequestLog.of(services)
+        faults = ActiveFaults.of(services)
+        log = RequestLog.of(services)
         for id in list(faults):
             faults.remove(id)
         writes = {x for x in log.running_after(self.position) if x.method not in SAFE_METHODS}

@@ -57,7 +57,10 @@ class BucketImport:
         options: Namespace,
     ) -> None:
         """``keys``: the source, and the name of the bucket there."""
-        self._services, self._state, self._report, self._options = services, state, report, options
+        self._services = services
+        self._state = state
+        self._report = report
+        self._options = options
         self._source, self._name = keys
         self._writer = VersionWriter(services, report, options)
         self._was_unversioned = VERSIONING not in state.bucket.documents
@@ -113,7 +116,8 @@ class BucketImport:
         return key_problem(key) if is_reachable else ("unusable", UNREACHABLE)
 
     async def _import_key(self, number: int, key: SourceKey) -> None:
-        name, report = self._state.bucket.name, self._report
+        name = self._state.bucket.name
+        report = self._report
         if (problem := self._key_problem(key)) is not None:
             if number == BELOW_NULL:
                 report.progress.objects += 1
@@ -174,7 +178,8 @@ class BucketImport:
     async def _may_begin(self, items: Sequence[VersionItem], decisions: Sequence[Decision]) -> bool:
         """Whether the missing versions of a key may be added. If not, that is reported."""
         missing = [item for item, decision in zip(items, decisions, strict=True) if decision.kind == NEW]
-        newest, is_checked = items[-1], not (self._options.dry_run or self._is_postponed)
+        newest = items[-1]
+        is_checked = not (self._options.dry_run or self._is_postponed)
         if (
             len(missing) > 1
             and missing[-1] is newest
@@ -195,7 +200,8 @@ class BucketImport:
         if self._is_postponed:
             self._report.found["postponed"] += 1
             return
-        self.is_complete, self._is_postponed = False, True
+        self.is_complete = False
+        self._is_postponed = True
         text = (
             f"the bucket here has {' and '.join(self._active_rules)}, which would act on the imported "
             "versions: remove that setting and import again, which also copies the settings of the source"

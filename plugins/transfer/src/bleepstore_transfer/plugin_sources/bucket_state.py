@@ -13,7 +13,8 @@ from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.replication import IMPORTED
 from bleepstore.metadata.version_ids import VERSIONING
 
-ENABLED, SUSPENDED = b"Enabled", b"Suspended"
+ENABLED = b"Enabled"
+SUSPENDED = b"Suspended"
 SAVED_VERSIONING = "versioning-before-import"
 """Name of a document with the state of versioning to restore. It remains if the import is killed."""
 
@@ -30,7 +31,8 @@ class BucketState:
 
     async def active_rules(self) -> list[str]:
         """The settings of the bucket that would act on imported versions."""
-        metadata, documents = self._services.metadata, self.bucket.documents
+        metadata = self._services.metadata
+        documents = self.bucket.documents
         is_served = metadata.attached or metadata.replicated
         active = {
             "lifecycle rules": LIFECYCLE in documents and is_served,

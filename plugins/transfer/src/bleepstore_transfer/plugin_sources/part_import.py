@@ -37,7 +37,9 @@ class PartSplitter:
     """Divides the bytes of an object into its parts."""
 
     def __init__(self, pieces: AsyncGenerator[bytes, None], progress: Progress) -> None:
-        self._pieces, self._progress, self._rest = pieces, progress, b""
+        self._pieces = pieces
+        self._progress = progress
+        self._rest = b""
 
     async def part(self, size: int) -> AsyncIterator[bytes]:
         """Raises VerificationFailed."""
@@ -67,13 +69,17 @@ def checked_etag(item: VersionItem, digests: Sequence[str]) -> str:
 
 class PartImport:
     def __init__(self, services: Services, bucket: BucketRecord, item: VersionItem) -> None:
-        self._services, self._bucket, self._item = services, bucket, item
+        self._services = services
+        self._bucket = bucket
+        self._item = item
 
     async def store(
         self, parts: PartSplitter, properties: ObjectProperties, replica: Replica | None, condition: Condition
     ) -> None:
         """Raises VerificationFailed, Refused, StorageFault, and the errors of the source."""
-        services, bucket, item = self._services, self._bucket, self._item
+        services = self._services
+        bucket = self._bucket
+        item = self._item
         await self._abort_leftovers()
         command = CreateUpload(
             **services.stamp(),
@@ -109,7 +115,9 @@ class PartImport:
 
     async def _add_parts(self, upload: UploadRecord, parts: PartSplitter) -> tuple[str, Checksum]:
         """Returns the ETag and the checksum of the object."""
-        services, digests, checksums = self._services, [], []
+        services = self._services
+        digests = []
+        checksums = []
         for number, size in enumerate(self._item.original.parts, 1):
             body = ServerBody(parts.part(size), algorithm=DEFAULT_ALGORITHM, length=size)
             received = await services.objects.receive(body, NewPart(self._bucket, upload, number))

@@ -82,7 +82,8 @@ def key_problem(key: SourceKey) -> tuple[str, str] | None:
 
 def items_of(bucket: str, key: SourceKey) -> list[VersionItem]:
     """The versions of a key. The store sorts them by date, so each is at least a millisecond newer."""
-    items, modified = [], -1
+    items = []
+    modified = -1
     for version in key.versions:
         modified = max(version.modified, modified + 1)
         item = VersionItem(

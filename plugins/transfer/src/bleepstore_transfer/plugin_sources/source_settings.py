@@ -28,8 +28,12 @@ class SourceSettings:
         options: Namespace,
     ) -> None:
         name = options.into or bucket.name
-        self._store, self._name, self._report, self._options = store, name, report, options
-        self._max_bytes, self._omitted = bucket.max_bytes, bucket.omitted
+        self._store = store
+        self._name = name
+        self._report = report
+        self._options = options
+        self._max_bytes = bucket.max_bytes
+        self._omitted = bucket.omitted
         self._documents = {
             setting: translator.translate(setting, renamed(setting, document, bucket.name, name))
             for setting in SETTINGS

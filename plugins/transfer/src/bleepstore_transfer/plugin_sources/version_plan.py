@@ -34,7 +34,8 @@ async def decide(
     services: Services, bucket: BucketRecord, items: Sequence[VersionItem], *, overwrite: bool
 ) -> list[Decision]:
     """A decision for each version of a key. ``items``: the oldest first."""
-    reads, first = services.metadata.replication, items[0]
+    reads = services.metadata.replication
+    first = items[0]
     is_plain = len(items) == 1 and first.version is None and VERSIONING not in bucket.documents
     if reads is not None and not is_plain:
         history = await reads.key_history(bucket.id, first.key)

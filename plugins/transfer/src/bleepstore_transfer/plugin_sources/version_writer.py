@@ -83,7 +83,8 @@ class VersionWriter(Importer):
 
     async def add_lock(self, bucket: BucketRecord, item: VersionItem) -> None:
         """Lock a version that was imported before the bucket had object lock. Later changes here are kept."""
-        metadata, lock = self._services.metadata, item.original.lock
+        metadata = self._services.metadata
+        lock = item.original.lock
         _, row = await metadata.object(bucket.name, item.key, item.version or NULL_VERSION)
         if lock is None or row is None or (item.etag and row.etag != item.etag):
             return
@@ -143,7 +144,8 @@ class VersionWriter(Importer):
         properties = ObjectProperties(
             owner=bucket.owner, tags=opened.tags, attributes=opened.attributes, lock=lock
         )
-        parts, condition = PartSplitter(pieces, self._report.progress), self._condition(bucket, replica)
+        parts = PartSplitter(pieces, self._report.progress)
+        condition = self._condition(bucket, replica)
         await PartImport(self._services, bucket, item).store(parts, properties, replica, condition)
 
     def _condition(self, bucket: BucketRecord, replica: Replica | None) -> Condition:
@@ -163,7 +165,8 @@ async def _verify(item: VersionItem, opened: Opened, pieces: AsyncGenerator[byte
         async for _ in ItemBody(item, opened, pieces, Progress()):
             pass
         return
-    parts, md5s = PartSplitter(pieces, Progress()), []
+    parts = PartSplitter(pieces, Progress())
+    md5s = []
     for size in item.original.parts:
         digests = RunningDigests()
         async for piece in parts.part(size):

@@ -33,7 +33,8 @@ def _keyring(call: Call) -> Keyring:
 async def get_encryption(call: Call) -> Json:
     """GetEncryption: in a cluster, the configuration and the check come from the node that answers."""
     keyring, keys = _keyring(call), await call.services.metadata.data_keys()
-    settings, series = keyring.settings, Counter(key.kms_key for key in keys)
+    settings = keyring.settings
+    series = Counter(key.kms_key for key in keys)
     local_source = "file" if settings.root_key_file else "setting" if settings.root_key else None
     should_check = call.number("check", 0, minimum=0, maximum=1)
     return {

@@ -129,7 +129,8 @@ async def protect_keys(services: Services) -> None:
 
 
 async def find_key_problems(services: Services) -> Iterable[Problem]:
-    keyring, settings = services.objects.keyring, services.settings.encryption
+    keyring = services.objects.keyring
+    settings = services.settings.encryption
     if keyring is None:
         return ()
     keys, damaged = await services.metadata.data_keys(), list[Problem]()

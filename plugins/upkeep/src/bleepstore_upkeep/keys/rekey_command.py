@@ -125,9 +125,12 @@ class Rekey:
         for bucket in buckets:
             if COPY_OF not in bucket.documents:
                 await self.bucket(bucket, prefix)
-        done, may_have_spread = set[int](), True
+        done = set[int]()
+        may_have_spread = True
         while may_have_spread:  # a new copy may have got an old key from a copy of the last round
-            rewritten, was_removed, sources = self.counts["rewritten"], False, set[str]()
+            rewritten = self.counts["rewritten"]
+            was_removed = False
+            sources = set[str]()
             for target in [id for id in await copies.ids() if id not in done]:
                 before = self.counts["rewritten"]
                 if copy := await copies.finished(target):
@@ -223,7 +226,8 @@ class Rekey:
         raise S3Error("OperationAborted", "it changes faster than it can be rewritten")
 
     async def _rewrite(self, bucket: BucketRecord, record: ObjectRecord) -> str:
-        existing, objects = record.properties.attributes.encryption, self._services.objects
+        existing = record.properties.attributes.encryption
+        objects = self._services.objects
         if existing is not None and existing.algorithm == SSE_C:
             return "customer"
         chosen = await objects.choose_encryption(await encrypting_bucket(objects.metadata, bucket), existing)

@@ -31,7 +31,9 @@ class RekeyedCopies:
 
     def __init__(self, services: Services, names: Collection[str], *, dry_run: bool) -> None:
         """``names``: the selected buckets, or empty for all. A bucket includes its snapshots."""
-        self._services, self._names, self._dry_run = services, names, dry_run
+        self._services = services
+        self._names = names
+        self._dry_run = dry_run
         self._reads = services.metadata.copy_reads
 
     async def ids(self, *, with_forks_of_selected: bool = False) -> list[int]:

@@ -159,7 +159,8 @@ class TransitProvider(KeyProvider):
 
     async def _send(self, path: str, parameters: Mapping[str, str] | None = None) -> _Answer:
         """POST the parameters, or GET if there are none."""
-        token, transport = self._token(), self._transport
+        token = self._token()
+        transport = self._transport
         body = b"" if parameters is None else json.dumps(parameters).encode()
         headers = {
             "host": transport.host,

@@ -47,7 +47,8 @@ class TokenWatch:
 
     def renewed(self, token: TokenState) -> float:
         """Returns the seconds until the token is near its end; infinity if it is, or never will be."""
-        self._problem, self._failures = None, 0
+        self._problem = None
+        self._failures = 0
         if token.seconds is None or token.is_periodic:
             return math.inf
         margin = token.seconds - _notice(token, is_in_file=self._settings.token_file is not None)
@@ -98,7 +99,8 @@ async def find_token_problems(services: Services) -> Sequence[Problem]:
 async def keep_token(settings: TransitSettings, services: Services) -> None:
     """Renew the token until cancelled. Each fault is logged once."""
     services.shared[TokenWatch] = watch = TokenWatch(settings)
-    interval, logged = RETRY_INTERVAL, ""
+    interval = RETRY_INTERVAL
+    logged = ""
     while True:
         minimum, maximum = RENEWAL_INTERVALS
         watch.replaced.clear()

@@ -64,8 +64,12 @@ class BucketScan:
         gateway = gateway_of(services)
         assert gateway is not None
         assert isinstance(gateway.storage, WatchedBackend)
-        self._services, self._engines, self._storage = services, gateway.engines, gateway.storage
-        self._bucket, self._round, self._is_first = bucket, current, is_first
+        self._services = services
+        self._engines = gateway.engines
+        self._storage = gateway.storage
+        self._bucket = bucket
+        self._round = current
+        self._is_first = is_first
         self._reading: Reading = _KeepingRows(self._storage, current.budget)
         self._pacer = Pacer.of(services)
         self._differences: list[tuple[str, int, int]] = []
@@ -107,7 +111,8 @@ class BucketScan:
         return self._is_complete and not self.has_waiting
 
     async def _compare(self, missing: MissingRows | None) -> None:
-        pages, new_keys = self._rows(), self._round.new_keys
+        pages = self._rows()
+        new_keys = self._round.new_keys
         rows = iter(await anext(pages))
         row = next(rows, None)
         async for files in self._files():
@@ -153,7 +158,8 @@ class BucketScan:
 
     async def _rows(self) -> AsyncIterator[list[tuple[str, int, str, int]]]:
         """Yield pages of rows, and at the end an empty one."""
-        read, after = self._services.metadata.upstream_states, ""
+        read = self._services.metadata.upstream_states
+        after = ""
         while page := await read(self._bucket, after=after, limit=ROWS):
             yield list(page)
             after = page[-1][0]
@@ -165,13 +171,15 @@ class BucketScan:
             await self._pacer.pace()
 
     def _note_excluded(self, key: str) -> None:
-        name, known = self._bucket.name, self._round.excluded
+        name = self._bucket.name
+        known = self._round.excluded
         self._round.hiding.add(self._bucket.id)
         if len(known) < MAX_SKIPPED and not f"{name}/{key}".startswith(tuple(known)):
             known.append(f"{name}/{excluded_part(self._storage, name, key)}")
 
     def _note_file(self, seen: Seen, seq: int) -> None:
-        path, dialect = f"{self._bucket.name}/{seen.key}", self._services.dialect
+        path = f"{self._bucket.name}/{seen.key}"
+        dialect = self._services.dialect
         if not is_key(seen.key):
             self._round.skip(Skipped("unusable", path, "this is not a valid key"))
         elif dialect is not None and dialect.stored_key(seen.key) != seen.key:
@@ -211,7 +219,9 @@ class BucketScan:
 
     async def _adopt(self, key: str, seq: int) -> bool | None:
         """Returns ``None`` for a key with a damaged row. Its file is not new, so no row must wait for it."""
-        bucket, current, is_adopted = self._bucket, self._round, False
+        bucket = self._bucket
+        current = self._round
+        is_adopted = False
         try:
             name = self._storage.name_of(bucket.name, key)
             is_adopted = await adopt_file(

@@ -28,7 +28,8 @@ INCOMPLETE = "The first scan of the files has not ended, so the listing would be
 
 class ListingGuard:
     def __init__(self, services: Services, state: ScanState) -> None:
-        self._services, self._state = services, state
+        self._services = services
+        self._state = state
         self._waits_for_round = True
         self._turns = KeyLocks()
         self._complete: set[int] = set()
@@ -58,7 +59,8 @@ class ListingGuard:
 
     async def _wait_for_round(self, *, only_buckets: bool) -> None:
         """After a restart, the rows of the last run are used if the round takes too long."""
-        deadline, is_alive = monotonic() + LISTING_TIMEOUT, self._services.metadata.is_alive
+        deadline = monotonic() + LISTING_TIMEOUT
+        is_alive = self._services.metadata.is_alive
         while monotonic() < deadline:
             scanned = self._state.scanned
             if only_buckets and scanned.has_buckets and not scanned.holder:

@@ -53,13 +53,18 @@ class _PartScan(BucketScan):
 
     async def _rows(self) -> AsyncIterator[list[tuple[str, int, str, int]]]:
         """Yield the rows of the part, except those in the folders that it has, and then an empty page."""
-        part, read = self._part, self._services.metadata.upstream_states
-        prefix, folders, limit = part.prefix, set(part.folders), len(part.objects) + SPARE_ROWS
+        part = self._part
+        read = self._services.metadata.upstream_states
+        prefix = part.prefix
+        folders = set(part.folders)
+        limit = len(part.objects) + SPARE_ROWS
         # The prefix itself can be a key, and the dot is the character before the slash.
         after = prefix + part.after if part.after else prefix and f"{prefix[:-1]}.{LAST}"
         while page := await read(self._bucket, after=after, limit=limit):
             self.cost += READ_COST + ROW_COST * len(page)
-            rows, has_ended, after = [], False, page[-1][0]
+            rows = []
+            has_ended = False
+            after = page[-1][0]
             for row in (row for row in page if row[0] >= prefix):
                 name = "".join(row[0][len(prefix) :].partition("/")[:2])
                 if has_ended := not row[0].startswith(prefix) or "" < part.last < name:
@@ -82,13 +87,17 @@ class QuickRounds:
     def __init__(
         self, services: Services, watch: FolderWatch, create_bucket: Callable[[str], Awaitable[None]]
     ) -> None:
-        self._services, self._watch, self._create_bucket = services, watch, create_bucket
-        self._round, self._missing = Round(), MissingRows()
+        self._services = services
+        self._watch = watch
+        self._create_bucket = create_bucket
+        self._round = Round()
+        self._missing = MissingRows()
         self._again: list[FolderPart] = []
         """The parts with a file or a row that waits for the next round. They are kept without objects."""
         self._is_first = True
         """The first round compares all folders, and its time does not count."""
-        self._cost, self._credit = 0.0, MAX_CREDIT
+        self._cost = 0.0
+        self._credit = MAX_CREDIT
 
     async def run(self) -> None:
         """Run until a round fails. The scanner begins again after its next full round."""

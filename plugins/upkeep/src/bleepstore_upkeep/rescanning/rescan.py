@@ -69,7 +69,8 @@ class Rescan:
         if self._fix:
             await self._upstream.accept_losses()
         await self._resolve()
-        looked, postponed = set(), []
+        looked = set()
+        postponed = []
         async for name in self._upstream.buckets():
             looked.add(name)
             self._seen = set()

@@ -72,7 +72,8 @@ class ScanState:
         """If the disk is full, only this process has the new state, and the next call writes it."""
         if scanned == self._scanned and not self._is_unsaved:
             return
-        self._scanned, self._is_unsaved = scanned, True
+        self._scanned = scanned
+        self._is_unsaved = True
         try:
             if self._file is not None:
                 await asyncio.to_thread(write_status_file, self._file, json.dumps(asdict(scanned)).encode())

@@ -60,13 +60,16 @@ class Scanner(Scans):
     def __init__(self, services: Services) -> None:
         assert isinstance(services.objects, FolderObjects)
         services.objects.reports_damage = False
-        self._services, self._storage, self._state = services, services.objects.folder, ScanState(services)
+        self._services = services
+        self._storage = services.objects.folder
+        self._state = ScanState(services)
         self._hidden = services.objects.hidden
         self._quota = services.objects.gateway.quota = FolderQuota(
             services.metadata, SharedMemory.of(services)
         )
         self.guard = ListingGuard(services, self._state)
-        self._current, self._ended = Round(), Round()
+        self._current = Round()
+        self._ended = Round()
         self._has_ended_round = self._is_stalled = False
 
     async def run(self, _: Services) -> None:
@@ -94,7 +97,8 @@ class Scanner(Scans):
     async def scan(self) -> float:
         """Run one round, and return the seconds until the next one. Raises the errors of the engine."""
         request_time = Pacer.of(self._services).request_time
-        requests_before, is_first = request_time[0], not self._state.scanned.holder
+        requests_before = request_time[0]
+        is_first = not self._state.scanned.holder
         self._current = current = Round(self._ended)
         progress = asyncio.create_task(self._show_progress(), name="scan-progress")
         try:
@@ -111,7 +115,8 @@ class Scanner(Scans):
             log.warning(EXCLUDED, ", ".join(quoted(one_line(path)) for path in current.excluded))
         scanned = replace(scanned, hiding=None if "" in scanned.closed else sorted(current.hiding))
         self._quota.record(current.folders, current.began)
-        self._ended, self._has_ended_round = current, True
+        self._ended = current
+        self._has_ended_round = True
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
         summary = f"{counted(current.files, 'file')} in {format_duration(monotonic() - current.began)}"
         if is_first and scanned.holder:
@@ -123,7 +128,8 @@ class Scanner(Scans):
 
     async def _compare(self) -> Scanned:
         """Adopt all new names, and then delete the rows of missing files. Returns the new state."""
-        current, missing = self._current, MissingRows()
+        current = self._current
+        missing = MissingRows()
         scanned = await self._scan_buckets(missing)
         if missing.buckets:  # a file may have been moved to a place that the walk had passed
             current.walk_again()
@@ -143,7 +149,8 @@ class Scanner(Scans):
 
     async def _scan_buckets(self, missing: MissingRows | None) -> Scanned:
         """Walk through all buckets once. Returns the new state."""
-        before, holder = self._state.scanned, self._services.metadata.holder
+        before = self._state.scanned
+        holder = self._services.metadata.holder
         self._current.new_keys.begin_walk()
         try:
             await self._find_buckets()
@@ -152,7 +159,8 @@ class Scanner(Scans):
         if not before.has_buckets:
             await self._state.save(before := replace(before, has_buckets=True))
         buckets = await self._hidden.stored_buckets()
-        closed, unfinished = {}, []
+        closed = {}
+        unfinished = []
         # A new bucket comes last, so that its long first scan delays no other change of this round.
         for bucket in sorted(buckets, key=before.is_new):
             is_new = before.is_new(bucket)
@@ -161,7 +169,8 @@ class Scanner(Scans):
             try:
                 is_complete = await scan.run(missing)
             except StorageFault as fault:
-                is_complete, cause = False, self._skip(f"{bucket.name}/", fault)
+                is_complete = False
+                cause = self._skip(f"{bucket.name}/", fault)
                 self._current.hiding.add(bucket.id)
                 if is_new or cause == NOT_MOUNTED:
                     closed[bucket.name] = cause
@@ -208,12 +217,15 @@ class Scanner(Scans):
         )
 
     async def _show_progress(self) -> None:
-        current, earlier, since = self._current, None, 0.0
+        current = self._current
+        earlier = None
+        since = 0.0
         while True:
             await asyncio.sleep(PROGRESS_INTERVAL)
             names = current.files + current.folders.total() + current.counts.total()
             if (state := (current.bucket, names, current.adopted)) != earlier:
-                earlier, since = state, monotonic()
+                earlier = state
+                since = monotonic()
             self._is_stalled = monotonic() - since >= STALL_TIMEOUT
             self._services.report("scan", f"{self._progress()} so far")
             if not self._state.scanned.holder:

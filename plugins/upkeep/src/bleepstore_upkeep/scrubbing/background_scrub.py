@@ -28,7 +28,9 @@ log = logging.getLogger("bleepstore.scrub")
 
 async def scrub_periodically(services: Services, days: int) -> None:
     """Check everything once in ``days``, until cancelled. Raises the errors of ``Scrub.run``."""
-    period, directory, scrub = days * DAY, services.directory, None
+    period = days * DAY
+    directory = services.directory
+    scrub = None
     progress = await asyncio.to_thread(ScrubProgress.load, directory, services.clock())
     while True:
         await asyncio.to_thread(progress.save, directory)
@@ -41,7 +43,8 @@ async def scrub_periodically(services: Services, days: int) -> None:
             result = (await scrub.slice(range(ending, ending + 1)))._asdict()
         except MetadataDamaged:  # the end of the lap names the rows, and begins a new round
             log.warning("slice %02x is not checked completely, because the metadata is damaged", ending)
-            result, scrub = {"has_all_disks": False, "has_damage": True}, _paced_scrub(services)
+            result = {"has_all_disks": False, "has_damage": True}
+            scrub = _paced_scrub(services)
         progress.add(now, services.clock(), period, **result)
         if progress.is_complete or progress.next_slice == 0:
             await _end_lap(services, scrub, progress)

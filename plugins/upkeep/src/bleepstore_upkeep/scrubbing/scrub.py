@@ -162,13 +162,16 @@ class Scrub:
         """Check everything. Raises MetadataUnavailable, and StorageFault if the storage backend is down."""
         if not await self.check_metadata():
             return  # files of hidden rows would look like strangers
-        first, names, begun = 0, set[str](), self._services.clock()
+        first = 0
+        names = set[str]()
+        begun = self._services.clock()
         await self._look_at_disks()
         for ending in ENDINGS:
             names.update(await self._storage.names(range(ending, ending + 1)))
             if len(names) >= SLICE or ending == ENDINGS[-1]:
                 await self._slice(range(first, ending + 1), names)
-                first, names = ending + 1, set()
+                first = ending + 1
+                names = set()
         if self._read and not self._damaged and not self.totals.missing_disks:
             resolve_unnamed(self._services, begun)
         await self.check_counts()
@@ -229,11 +232,14 @@ class Scrub:
         return True
 
     async def _slice(self, endings: range, names: set[str]) -> SliceResult:
-        done, share = endings.start / len(ENDINGS), len(endings) / len(ENDINGS)
-        total, begun = len(names) or 1, self._services.clock()
+        done = endings.start / len(ENDINGS)
+        share = len(endings) / len(ENDINGS)
+        total = len(names) or 1
+        begun = self._services.clock()
         self._damaged = {name for name in self._damaged if not has_ending(name, endings)}
         await self._look_at_disks()
-        blobs, turn = self._metadata.blobs(endings), asyncio.Lock()
+        blobs = self._metadata.blobs(endings)
+        turn = asyncio.Lock()
 
         async def work() -> None:
             while True:
@@ -264,7 +270,8 @@ class Scrub:
                 resolve_scrubbed(self._services, endings, begun, self._damaged)
         self.totals.unchecked += len(self._unchecked)
         result = SliceResult(not self._lacks_disk, any(has_ending(name, endings) for name in self._damaged))
-        self._unchecked, self._lacks_disk = set(), False
+        self._unchecked = set()
+        self._lacks_disk = False
         self.progress = done + share
         return result
 
@@ -317,7 +324,9 @@ class Scrub:
                     await self._report_fault(suspects[name], fault, holders)
 
     async def _report_fault(self, blob: Blob, fault: StorageFault, holders: tuple[Holder, ...]) -> None:
-        name, kind, moved = blob.name, Kind.UNREADABLE, None
+        name = blob.name
+        kind = Kind.UNREADABLE
+        moved = None
         if isinstance(fault, BlobMissing):
             kind = Kind.MISSING
         elif isinstance(fault, Damaged):

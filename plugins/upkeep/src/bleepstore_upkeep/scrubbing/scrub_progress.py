@@ -67,7 +67,8 @@ class ScrubProgress:
         ending = self.next_slice
         self.checked = [other for other in self.checked if other != ending] + [ending] * has_all_disks
         self.damaged = [other for other in self.damaged if other != ending] + [ending] * has_damage
-        self.next_slice, self.worked = (ending + 1) % SLICES, ended
+        self.next_slice = (ending + 1) % SLICES
+        self.worked = ended
         self.scheduled += period // SLICES
 
     @property
@@ -75,4 +76,6 @@ class ScrubProgress:
         return len(self.checked) == SLICES
 
     def begin_round(self, now: int) -> None:
-        self.began, self.checked, self.damaged = now, [], []
+        self.began = now
+        self.checked = []
+        self.damaged = []

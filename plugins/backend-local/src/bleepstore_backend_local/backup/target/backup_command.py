@@ -52,7 +52,8 @@ from bleepstore_backend_local.backup.target.work_files import in_background, rem
 
 def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
-    given, directory = options.destination, database.parent
+    given = options.destination
+    directory = database.parent
     url = spelling_of(given if folder_of(given) else place_of(given))  # an invalid URL may have a password
     with ended_by_sigterm(), failures(directory):
         if not is_present(database):
@@ -92,7 +93,8 @@ async def _back_up(options: Namespace, url: str, record: LocalRecord, destinatio
         opened_target(options, url, writes=True, may_be_new=may_be_new) as files,
     ):
         options.target_files = files  # the server watches their progress
-        run, upkeep = Run(source, files, record), Upkeep(source, files, record, reading_seconds(options))
+        run = Run(source, files, record)
+        upkeep = Upkeep(source, files, record, reading_seconds(options))
         async with Line(as_json=options.json).ticking(lambda: run.progress()):
             point = await upkeep.run_and_check(run, take_over=options.take_over)
             is_scheduled = getattr(options, "every", 0)  # a server has its scrub for this

@@ -41,7 +41,8 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
             advice = f". {UNDELETE}" if options.number < max(numbers) else ""
             raise CommandFailed(f"{files.url}: has no backup {options.number}: {LISTING}{advice}")
         numbers = [options.number]
-    faults, oldest = list[BlobMissing | Damaged](), None
+    faults = list[BlobMissing | Damaged]()
+    oldest = None
     for number in reversed(numbers):
         try:
             oldest = await read_point(files, number)

@@ -25,7 +25,9 @@ from bleepstore.storage import Damaged
 from bleepstore_backend_local.backup.target.files import FileStream, TargetFiles
 from bleepstore_backend_local.backup.target.points import Point, opened_point
 
-PAGE, PAGE_HASH, NAME = 4096, 16, 16
+PAGE = 4096
+PAGE_HASH = 16
+NAME = 16
 PIECE = 1024 * 1024
 
 
@@ -38,10 +40,12 @@ class Hashes(NamedTuple):
 
     def changed_pages(self, base: Path) -> Sequence[int]:
         """The numbers of the pages whose hashes differ from those in the file of a base. Raises OSError."""
-        changed, first = array("I"), 0
+        changed = array("I")
+        first = 0
         with base.open("rb") as file:
             for own in _pieces_of(self.pages):
-                other, starts = file.read(len(own)), range(0, len(own), PAGE_HASH)
+                other = file.read(len(own))
+                starts = range(0, len(own), PAGE_HASH)
                 changed.extend(
                     number
                     for number, at in enumerate(starts, first)
@@ -53,7 +57,8 @@ class Hashes(NamedTuple):
 
 def hashes_of(database: Path) -> Hashes:
     """The hashes of the pages are written next to the database. Raises OSError."""
-    whole, pages = hashlib.sha256(), database.with_suffix(".hashes")
+    whole = hashlib.sha256()
+    pages = database.with_suffix(".hashes")
     with _private(pages) as file:
         for digests in map(_page_digests, _pieces_of(database)):
             whole.update(b"".join(digests))

@@ -82,7 +82,9 @@ def _pieces(file: BufferedReader, log_file: Path, pages: int) -> Iterator[tuple[
 
 def _logged_pages(log: int, pages: int) -> dict[int, dict[int, int]]:
     """The positions of pages in the log, by piece and index in it. Raises ValueError, OSError."""
-    logged, count, is_committed = defaultdict[int, dict[int, int]](dict), 0, True
+    logged = defaultdict[int, dict[int, int]](dict)
+    count = 0
+    is_committed = True
     for number, frame in enumerate(read_frames(log, PAGE)):
         if not frame.page:
             continue

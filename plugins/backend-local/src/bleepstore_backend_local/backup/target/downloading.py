@@ -47,7 +47,8 @@ async def download_database(files: TargetFiles, point: Point, folder: Path) -> P
 
     Raises CommandFailed, MetadataFailed, OSError.
     """
-    database, line = folder / DATABASE, Line()
+    database = folder / DATABASE
+    line = Line()
     database.touch(mode=0o600)
 
     def progress() -> str:

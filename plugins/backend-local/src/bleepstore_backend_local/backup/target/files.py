@@ -40,7 +40,9 @@ from bleepstore_backend_local.backup.target.sealing import (
     sealed_whole,
 )
 
-BLOBS, BASES, POINTS = "blobs", "bases", "points"
+BLOBS = "blobs"
+BASES = "bases"
+POINTS = "points"
 OWNER = "owner/store"
 MAX_STEP = 16 * STORED_BLOCK
 FILE_FAULTS = (BlobMissing, Damaged)
@@ -77,7 +79,9 @@ class TargetFiles:
     """The first segment of a name is a bucket of the backend. All methods raise :class:`TargetFailed`."""
 
     def __init__(self, url: str, backend: NativeBackend, keys: Sequence[bytes]) -> None:
-        self.url, self.backend, self._keys = url, backend, keys
+        self.url = url
+        self.backend = backend
+        self._keys = keys
         self.key = keys[0]
         """The key of new files. A target has one key: that of its first file."""
         self.sent_bytes = self.written_bytes = 0
@@ -116,7 +120,9 @@ class TargetFiles:
         ``replace`` is only for a file that is known to be damaged.
         """
         bucket, _, key = name.partition("/")
-        place, stored, header = Target(bucket=bucket, key=key), sealed_size(size), b""
+        place = Target(bucket=bucket, key=key)
+        stored = sealed_size(size)
+        header = b""
         await self._prepare_writes()
         with self.failures():
             staged = await self.backend.stage(secrets.token_hex(16), size=stored, target=place)
@@ -288,7 +294,9 @@ class FileStream:
     """Reads exact numbers of bytes from the pieces of a file."""
 
     def __init__(self, name: str, pieces: AsyncIterator[bytes]) -> None:
-        self.name, self._pieces, self._rest = name, pieces, bytearray()
+        self.name = name
+        self._pieces = pieces
+        self._rest = bytearray()
 
     async def take(self, size: int) -> bytes:
         """Raises Damaged if the file ends before."""

@@ -63,7 +63,8 @@ async def included_keys(source: Source, database: Path, earlier: Mapping[str, st
 
 async def _data_keys(source: Source, database: Path) -> list[KeyRow]:
     with contextlib.closing(connect(database, read_only=True)) as connection:
-        query, storages = query_of(connection), [] if source.storage is None else [source.storage]
+        query = query_of(connection)
+        storages = [] if source.storage is None else [source.storage]
         rows = await read_keys(query, source.database.parent)
         return await KeyTests(query, storages, source.settings.encryption).tested(rows)
 

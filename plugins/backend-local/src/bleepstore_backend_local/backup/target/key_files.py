@@ -15,7 +15,8 @@ from bleepstore.settings import EncryptionSettings, Settings
 
 from bleepstore_backend_local.backup.target.points import Point
 
-ROOT_KEY_FILE, ROOT_KEY = "encryption.root_key_file", "encryption.root_key"
+ROOT_KEY_FILE = "encryption.root_key_file"
+ROOT_KEY = "encryption.root_key"
 
 
 def saved_secret(point: Point, name: str) -> bytes:
@@ -25,7 +26,8 @@ def saved_secret(point: Point, name: str) -> bytes:
 
 def saved_root_keys(point: Point) -> bytes:
     """The content of one file with all root keys of a point, in the order in which the server used them."""
-    file, value = saved_secret(point, ROOT_KEY_FILE), saved_secret(point, ROOT_KEY).strip()
+    file = saved_secret(point, ROOT_KEY_FILE)
+    value = saved_secret(point, ROOT_KEY).strip()
     if not value:
         return file
     return b"".join(line + b"\n" for line in (*decode_key_file(file).encode().splitlines(), value))

@@ -50,7 +50,8 @@ class LocalRecord:
     """Names of blobs are 16 bytes here. All methods block, and raise sqlite3.Error and OSError."""
 
     def __init__(self, folder: Path, database: sqlite3.Connection) -> None:
-        self.folder, self.database = folder, database
+        self.folder = folder
+        self.database = database
         self.sent = Names(database, "sent")
         """The blobs that the target has."""
         self.vanished = Names(database, "vanished")
@@ -138,7 +139,8 @@ class UnsentBlobs:
         return count, int(size)
 
     def __iter__(self) -> Iterator[tuple[bytes, int]]:
-        query, after = "SELECT name, size FROM unsent WHERE name > ? ORDER BY name LIMIT 1000", b""
+        query = "SELECT name, size FROM unsent WHERE name > ? ORDER BY name LIMIT 1000"
+        after = b""
         while rows := self._database.execute(query, (after,)).fetchall():
             yield from rows
             after = rows[-1][0]
@@ -148,7 +150,8 @@ class Names:
     """A set of names in a table. A million of them would need too much memory."""
 
     def __init__(self, database: sqlite3.Connection, table: str) -> None:
-        self._database, self._table = database, table
+        self._database = database
+        self._table = table
 
     def __contains__(self, name: bytes) -> bool:
         return self._run("SELECT 1 FROM {} WHERE name = ?", name).fetchone() is not None

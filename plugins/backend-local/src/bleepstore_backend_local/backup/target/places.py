@@ -30,7 +30,8 @@ _SYSTEM_NAMES = (".", "@", "#", "$", "lost+found", "System Volume Information")
 
 async def start_target(files: TargetFiles, *, writes: bool, may_be_new: bool) -> None:
     """Start the backend. Raises TargetFailed."""
-    url, folder = files.url, folder_of(files.url)
+    url = files.url
+    folder = folder_of(files.url)
     try:
         with files.failures():
             exists = folder is None or is_present(folder)

@@ -157,7 +157,8 @@ async def survey_points(files: TargetFiles, known: Point | None = None) -> Found
     """Tell points from stray files. ``known``: a point that need not be read again."""
     everything = await files_below(files, POINTS)
     numbered = dict(sorted((number, one) for one in everything if (number := number_in(one.name))))
-    newest, faults = None, dict[int, BlobMissing | Damaged]()
+    newest = None
+    faults = dict[int, BlobMissing | Damaged]()
     for number in reversed(numbered):
         try:
             newest = known if known and known.number == number else await read_point(files, number)

@@ -68,7 +68,8 @@ class KeyFiles:
         return needed <= {*map(fingerprint_of, _root_keys(self.settings))}
 
     def _write_users_key(self, content: bytes) -> None:
-        auth, lines = self.settings.auth, {*map(bytes.strip, content.splitlines())}
+        auth = self.settings.auth
+        lines = {*map(bytes.strip, content.splitlines())}
 
         def has_keys(path: Path) -> bool:
             return lines <= {b"", *map(bytes.strip, path.read_bytes().splitlines())}
@@ -81,7 +82,8 @@ class KeyFiles:
             self.settings = replace(self.settings, auth=replace(auth, key_file=path))
 
     def _write_root_keys(self, content: bytes) -> None:
-        keys, encryption = {*root_keys_in(content)}, self.settings.encryption
+        keys = {*root_keys_in(content)}
+        encryption = self.settings.encryption
 
         def with_file(path: Path) -> Settings:
             return replace(self.settings, encryption=replace(encryption, root_key_file=path))
@@ -99,7 +101,8 @@ class KeyFiles:
 
     def _places(self, ending: str, inside: str) -> Iterator[Path]:
         """Prefer a place next to the directory. A volume differs: a container loses files outside of it."""
-        directory, numbered = self._directory, f"backup-{self._point.number}.{ending}"
+        directory = self._directory
+        numbered = f"backup-{self._point.number}.{ending}"
         if directory.name and directory.stat().st_dev == directory.parent.stat().st_dev:
             yield from (directory.with_name(f"{directory.name}.{name}") for name in (ending, numbered))
         yield from (directory / name for name in (inside, numbered))

@@ -72,12 +72,18 @@ async def restore_from_url(options: Namespace) -> int:
 
 class Restore:
     def __init__(self, options: Namespace, files: TargetFiles, point: Point, new: NewStore) -> None:
-        self._options, self._files, self._point, self._new = options, files, point, new
-        self._blobs, self._keys = PointBlobs(files, point), KeyFiles(point, new.directory, new.settings)
-        self._changes, self._damage = "", RestoredDamage()
+        self._options = options
+        self._files = files
+        self._point = point
+        self._new = new
+        self._blobs = PointBlobs(files, point)
+        self._keys = KeyFiles(point, new.directory, new.settings)
+        self._changes = ""
+        self._damage = RestoredDamage()
 
     async def run(self) -> int:
-        new, point = self._new, self._point
+        new = self._new
+        point = self._point
         self._check_fits()
         if not self._options.json:
             Line().say(f"{self._files.url}: restoring {describe_point(point)}")
@@ -107,7 +113,8 @@ class Restore:
         return DONE if is_intact else FOUND
 
     def _check_fits(self) -> None:
-        new, url = self._new, self._files.url
+        new = self._new
+        url = self._files.url
         if new.objects is None and not self._point.metadata_only:
             raise CommandFailed(f"{url}: {NOT_OF_GATEWAY}")
         if new.objects is not None and self._point.metadata_only:
@@ -137,7 +144,9 @@ class Restore:
         if self._new.objects is not None:
             async with started(saved.parent / OBJECTS, self._point.store):
                 pass  # a salvage needs this folder, and downloads the files that it lacks
-        url, number, key_file = self._files.url, self._point.number, key_file_of(self._options).absolute()
+        url = self._files.url
+        number = self._point.number
+        key_file = key_file_of(self._options).absolute()
         words = (saved.parent, "NEW", "--backup", url, "--number", number, "--key-file", key_file)
         raise CommandFailed(
             f"{url}: the database of backup {number} is damaged ({finding}): choose another backup with "
@@ -157,11 +166,14 @@ class Restore:
         self._damage = await RestoredDamage.of(copy, databases_at_target(self._files, self._new))
 
     async def _print(self, warnings: Sequence[str], advice: Sequence[str], *, is_intact: bool) -> None:
-        new, point, keys = self._new, self._point, self._keys
+        new = self._new
+        point = self._point
+        keys = self._keys
         contents = await asyncio.to_thread(summary, new.database)
         unused = UnusedFiles() if new.objects is None else await unused_files(new.database, new.objects)
         needed = {name: path for name, path in point.needed_files.items() if name != "backup.key_file"}
-        start, take_over = self._start_command(), self._command("backup", "--take-over")
+        start = self._start_command()
+        take_over = self._command("backup", "--take-over")
         print_outcome(
             {"directory": str(new.directory), **contents._asdict(), "intact": is_intact}
             | {"unused_files": unused.files, "url": self._files.url, "number": point.number}
@@ -188,7 +200,8 @@ class Restore:
         )
 
     def _damage_lines(self) -> Iterator[str]:
-        damage, point = self._damage, self._point
+        damage = self._damage
+        point = self._point
         yield from damage.lines(f"backup {point.number}", self._command("restore", "--missing"))
         if {holder.blob for holder in damage.holders} - {*point.damaged}:
             yield f"{UNDELETE}."

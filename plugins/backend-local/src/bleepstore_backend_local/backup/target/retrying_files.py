@@ -58,7 +58,8 @@ class RetryingFiles(TargetFiles):
                 await self._wait(retries, error)
 
     async def listing(self, bucket: str) -> AsyncIterator[Listed]:
-        retries, seen = Retries(), set[str]()
+        retries = Retries()
+        seen = set[str]()
         while True:
             try:
                 async for file in super().listing(bucket):

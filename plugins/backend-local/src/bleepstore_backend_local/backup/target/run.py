@@ -61,11 +61,15 @@ class Run:
     _number: int
 
     def __init__(self, source: Source, files: TargetFiles, record: LocalRecord) -> None:
-        self._source, self._files, self._record = source, files, record
-        self._copy, self._packed = record.folder / "copy.db", record.folder / "copy.packed"
+        self._source = source
+        self._files = files
+        self._record = record
+        self._copy = record.folder / "copy.db"
+        self._packed = record.folder / "copy.packed"
         self._sending = None if source.storage is None else Sending(files, record, source.storage)
         self._service = service_of(files.url, source.settings)
-        self._copy_seconds, self._take_over = 0.0, False
+        self._copy_seconds = 0.0
+        self._take_over = False
         self._is_checked = False
         self.progress: Callable[[], str] = lambda: "reading the target"
         self.is_unchanged = False
@@ -81,12 +85,18 @@ class Run:
 
     async def run(self, *, take_over: bool = False) -> Point:
         """Returns the point with the present state. Raises CommandFailed, and the errors of ``failures``."""
-        source, files, record = self._source, self._files, self._record
-        self._take_over, self._copy_seconds = take_over, 0.0
-        self.is_unchanged, self.faults, self.holders = False, {}, ()
+        source = self._source
+        files = self._files
+        record = self._record
+        self._take_over = take_over
+        self._copy_seconds = 0.0
+        self.is_unchanged = False
+        self.faults = {}
+        self.holders = ()
         self.found = found = await find_points(files)
         await source.catch_up()
-        had_points, own = record.had_points(self._service), StoreState.of(source.database)
+        had_points = record.had_points(self._service)
+        own = StoreState.of(source.database)
         is_node = source.node is not None
         await claim(files, record, found, own, had_points=had_points, is_node=is_node, take_over=take_over)
         await source.catch_up()
@@ -110,7 +120,8 @@ class Run:
         return self._is_checked or await self._has_saved_pages()
 
     async def _has_saved_pages(self) -> bool:
-        newest, tag = self.found.newest, self._record.fact("database_tag")
+        newest = self.found.newest
+        tag = self._record.fact("database_tag")
         if newest is None or self._source.node is not None or not isinstance(tag, bytes):
             return False
         self.progress = lambda: "comparing the database"
@@ -166,7 +177,8 @@ class Run:
 
     async def _know_sent_blobs(self) -> None:
         """The record is right until another node makes a point, or a run ends without one."""
-        newest, known = self.found.newest, self._record.fact("sent_as_of")
+        newest = self.found.newest
+        known = self._record.fact("sent_as_of")
         self._record.note(sent_as_of=None)
         if self._take_over:
             self._record.forget_blobs()
@@ -198,7 +210,8 @@ class Run:
             ) from fault
 
     async def _save(self) -> Point:
-        source, is_node = self._source, self._source.node is not None
+        source = self._source
+        is_node = self._source.node is not None
         self._record.in_copy.clear()
         self.progress = lambda: "copying the database"
         with garbage_kept(source.database):
@@ -237,10 +250,8 @@ class Run:
         record = self._record
         self.progress = lambda: "compressing the database"
         base = await self._earlier_base(hashes) or await self._new_base(hashes)
-        added, removed = (
-            record.in_copy.count_without(record.in_base),
-            record.in_base.count_without(record.in_copy),
-        )
+        added = record.in_copy.count_without(record.in_base)
+        removed = record.in_base.count_without(record.in_copy)
         names = chain(record.in_copy.without(record.in_base), record.in_base.without(record.in_copy))
         await in_background(
             partial(database_files.pack_difference, self._packed, self._copy, names, base.changed_pages)
@@ -286,7 +297,8 @@ class Run:
 
     async def _send_point(self, point: Point) -> None:
         """During a long run, another node can use the number, expire its point, and prune."""
-        files, before = self._files, self._files.sent_bytes
+        files = self._files
+        before = self._files.sent_bytes
         self._record.note_run(point.run)
         known = {*self.found.strays, *(one.name for one in self.found.listed.values())}
         new = (one.name for one in await files_below(files, POINTS) if one.name not in known)
@@ -305,17 +317,17 @@ class Run:
         newest = self.found.newest
         if newest is None or (page_hashes := self._record.page_hashes(newest.base)) is None:
             return None
-        weight, pages = (
-            newest.weight + self.found.listed[newest.number].size,
-            hashes.changed_pages(page_hashes),
-        )
+        weight = newest.weight + self.found.listed[newest.number].size
+        pages = hashes.changed_pages(page_hashes)
         if weight > newest.base_size or 2 * len(pages) * PAGE > hashes.size:
             return None
         is_there = await self._files.size(newest.base_file) == newest.base_size
         return Base(newest.base, newest.base_size, weight, pages) if is_there else None
 
     async def _new_base(self, hashes: Hashes) -> Base:
-        base, names, before = secrets.token_hex(16), self._record.in_copy, self._files.sent_bytes
+        base = secrets.token_hex(16)
+        names = self._record.in_copy
+        before = self._files.sent_bytes
         await in_background(
             partial(database_files.pack_base, self._packed, self._copy, len(names), iter(names))
         )
@@ -324,7 +336,8 @@ class Run:
         return Base(base, self._files.sent_bytes - before, 0, [])
 
     async def _send_packed(self, name: str, head: bytes = b"") -> bool:
-        size, before = len(head) + self._packed.stat().st_size, self._files.written_bytes
+        size = len(head) + self._packed.stat().st_size
+        before = self._files.written_bytes
 
         def progress() -> str:
             return f"{format_bar(self._files.written_bytes - before, size)}  database, {format_bytes(size)}"

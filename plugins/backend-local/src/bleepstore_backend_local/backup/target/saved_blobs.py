@@ -134,7 +134,8 @@ class SavedBlobs(StorageBackend):
         if FAR <= start < end:
             await pieces.aclose()
             block, before = divmod(2 + len(label) + start, BLOCK)
-            pieces, skipped = self._read(stream.name, block), start - before
+            pieces = self._read(stream.name, block)
+            skipped = start - before
             stream = FileStream(stream.name, pieces)
         reader = SavedBlob(pieces, stream, label or None, range(start, end), blob.size)
         reader.skipped = skipped
@@ -169,10 +170,14 @@ class SavedBlob(BlobReader):
         self, pieces: AsyncGenerator[bytes], stream: FileStream, label: bytes | None, span: range, size: int
     ) -> None:
         self.label = label
-        self._pieces, self._stream, self._span, self._size = pieces, stream, span, size
+        self._pieces = pieces
+        self._stream = stream
+        self._span = span
+        self._size = size
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        at, span = self.skipped, self._span
+        at = self.skipped
+        span = self._span
         async for piece in self._stream.rest():
             if part := piece[max(span.start - at, 0) : max(span.stop - at, 0)]:
                 yield part

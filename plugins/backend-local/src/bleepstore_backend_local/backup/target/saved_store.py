@@ -62,7 +62,8 @@ async def check_rows(url: str, point: Point, database: Path) -> None:
 
 def settings_of_point(settings: Settings, point: Point, folder: Path) -> Settings:
     """The settings of a single server with its database in ``folder``. The configured keys remain usable."""
-    encryption, keys = settings.encryption, [*root_keys_in(saved_root_keys(point))]
+    encryption = settings.encryption
+    keys = [*root_keys_in(saved_root_keys(point))]
     if keys:
         with contextlib.suppress(KeyUnavailable):
             keys += LocalProvider(encryption).keys()

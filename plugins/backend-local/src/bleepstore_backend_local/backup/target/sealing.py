@@ -20,8 +20,10 @@ from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK, BlobCipher, primitives, split
 from bleepstore.storage import Damaged
 
-MAGIC, FORMAT = b"BSB", 1
-_FINGERPRINT, _SALT = 8, 32
+MAGIC = b"BSB"
+FORMAT = 1
+_FINGERPRINT = 8
+_SALT = 32
 HEADER = len(MAGIC) + 1 + _FINGERPRINT + _SALT
 
 
@@ -81,14 +83,17 @@ class Unsealing:
     """The key of the file, after the first piece."""
 
     def __init__(self, keys: Sequence[bytes], name: str) -> None:
-        self._keys, self._name = keys, name
+        self._keys = keys
+        self._name = name
 
     async def plain(self, pieces: AsyncIterable[bytes], first: int = 0) -> AsyncIterator[bytes]:
         """Yields only bytes that are authentic. Raises Damaged, also if the end of the file is missing.
 
         ``first``: the number of the block that follows the header in ``pieces``.
         """
-        cipher, count, rest = None, first, b""
+        cipher = None
+        count = first
+        rest = b""
         async for piece in pieces:
             rest += piece
             if cipher is None and len(rest) >= HEADER:

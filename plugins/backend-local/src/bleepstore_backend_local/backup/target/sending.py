@@ -38,7 +38,9 @@ class Sending:
     """The methods raise TargetFailed, and the store's StorageFaults except those of a single blob."""
 
     def __init__(self, files: TargetFiles, record: LocalRecord, source: StorageBackend) -> None:
-        self._files, self._record, self._source = files, record, source
+        self._files = files
+        self._record = record
+        self._source = source
         self._large = asyncio.Semaphore(LARGE_AT_ONCE)
         self._unrecorded: list[bytes] = []
         self._before = self._unfinished = 0

@@ -19,7 +19,9 @@ class _Terminated(BaseException):
 
 async def cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
     """``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once."""
-    loop, task, is_terminated = asyncio.get_running_loop(), asyncio.current_task(), False
+    loop = asyncio.get_running_loop()
+    task = asyncio.current_task()
+    is_terminated = False
     assert task is not None
 
     def cancel() -> None:

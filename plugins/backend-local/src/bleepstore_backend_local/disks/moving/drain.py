@@ -82,10 +82,12 @@ class Drain:
 
     async def run(self) -> None:
         """Return when the disk is drained, or when it is not draining any more."""
-        delays, is_counted = Backoff(MIN_DELAY, MAX_DELAY), False
+        delays = Backoff(MIN_DELAY, MAX_DELAY)
+        is_counted = False
         self._report()
         while self._route.is_open():
-            moved, began = self.progress.moved_files, time.monotonic()
+            moved = self.progress.moved_files
+            began = time.monotonic()
             try:
                 if not is_counted:
                     await self._count()
@@ -176,7 +178,8 @@ class Drain:
         try:
             await move.run()
         except MOVE_ERRORS as error:
-            left, failure = [file for file in files if file.name not in move.moved], error
+            left = [file for file in files if file.name not in move.moved]
+            failure = error
         else:
             self.progress.waiting = self.progress.remedy = ""
             self.progress.is_stuck = False
@@ -209,7 +212,8 @@ class Drain:
 
     def _wait_for_remaining(self) -> bool:
         """Report why the round has left files. Returns whether it has."""
-        result, progress = self._round, self.progress
+        result = self._round
+        progress = self.progress
         progress.failed_files, progress.failures = len(result.failed), [*result.failed.values()][:MAX_PATHS]
         if result.no_room:
             self._wait(result.no_room, ADD_ROOM)
@@ -280,7 +284,9 @@ class Drain:
     def _wait(self, reason: str, remedy: str = "", *, is_stuck: bool = False) -> None:
         if remedy and remedy != self.progress.remedy:
             log.warning("the drain of %s waits: %s", self._disk.root, reason)
-        self.progress.waiting, self.progress.remedy, self.progress.is_stuck = reason, remedy, is_stuck
+        self.progress.waiting = reason
+        self.progress.remedy = remedy
+        self.progress.is_stuck = is_stuck
         self._report()
 
     def _report(self) -> None:

@@ -114,7 +114,8 @@ class FileMove:
     @contextlib.asynccontextmanager
     async def _in_journal(self) -> AsyncIterator[None]:
         """Enter it after the files are open: a write enters the journal before it creates its file."""
-        first, names = self._route.disks.first, [source.name for source in self._sources.files]
+        first = self._route.disks.first
+        names = [source.name for source in self._sources.files]
         if not (await first.call(first.journal.living)).isdisjoint(names):
             raise FileInUse
         with contextlib.ExitStack() as entries:
@@ -130,7 +131,8 @@ class FileMove:
 
     async def _move(self, earlier: Sequence[Copy]) -> None:
         sources = self._sources.files
-        size, is_batch = sum(source.size for source in sources), len(sources) > 1
+        size = sum(source.size for source in sources)
+        is_batch = len(sources) > 1
         if is_batch and (earlier or size > BUSY_PIECE):
             raise FileChanged
         for copy in earlier:

@@ -38,7 +38,8 @@ UNCACHE_BEHIND = 4 * 1024 * 1024
 CALL_SHARE = 0.02
 """The part of the timeout of a disk after which a call begins no further step. A slow disk must not seem to
 hang because a batch is long."""
-UNSTEADY, MISWRITTEN = "two reads returned different bytes", "it returns other bytes than were written"
+UNSTEADY = "two reads returned different bytes"
+MISWRITTEN = "it returns other bytes than were written"
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -104,7 +105,8 @@ class OpenFile:
                 raise
             return False
         status = os.fstat(self._file)
-        self.size, self.times = status.st_size, (status.st_atime_ns, status.st_mtime_ns)
+        self.size = status.st_size
+        self.times = (status.st_atime_ns, status.st_mtime_ns)
         self.label = read_label(self._path, self.name)
         return True
 

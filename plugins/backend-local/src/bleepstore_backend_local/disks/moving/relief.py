@@ -30,7 +30,8 @@ def needs_relief(root: str, database: int | None) -> bool:
 
 async def relieve(route: Route, pacer: Pacer) -> bool:
     """Move files until the database has enough room. Returns whether it has."""
-    root, moved = route.source.root, 0
+    root = route.source.root
+    moved = 0
     with contextlib.suppress(NoRoom, OSError, StorageFault):
         for largest in (SMALL, sys.maxsize):
             async for files in stored_files(route.source):

@@ -140,7 +140,8 @@ def _run_job(options: Namespace) -> int:
     keys = read_keys(options.keys) if options.keys else None
     with job_client(options) as jobs:
         request = _request(jobs, options, operation)
-        job_id, is_confirmed = "", False
+        job_id = ""
+        is_confirmed = False
         try:
             try:
                 job_id = jobs.create(request)
@@ -188,9 +189,11 @@ def _follow(jobs: JobClient, job_id: str, *, as_json: bool) -> int:
 
 def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> CreateJobRequest:
     bucket, key = options.source or options.manifest
-    manifest, flag = None, ""
+    manifest = None
+    flag = ""
     if options.manifest:
-        manifest, flag = manifest_of(jobs, options.manifest), "--manifest "
+        manifest = manifest_of(jobs, options.manifest)
+        flag = "--manifest "
     elif options.keys:
         manifest = uploaded_manifest(options.source)
     description = f"{options.action} {flag}s3://{bucket}/{key}{' --keys' if options.keys else ''}"

@@ -25,7 +25,9 @@ class JobClient:
     """All methods raise CommandFailed. The client can still be used after a KeyboardInterrupt."""
 
     def __init__(self, server: BlockingClient) -> None:
-        self._run, self._client, self._calls = server.run, server.client, JobCalls(server.client)
+        self._run = server.run
+        self._client = server.client
+        self._calls = JobCalls(server.client)
 
     def create(self, request: shapes.CreateJobRequest) -> str:
         return self._call(self._calls.create(request))

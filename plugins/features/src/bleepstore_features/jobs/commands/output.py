@@ -58,7 +58,9 @@ def progress_text(job: JobDescriptor) -> str:
 
 def wait_for(jobs: JobClient, job_id: str, statuses: Collection[str] = ()) -> JobDescriptor:
     """Show the progress until the job has ended or has one of the statuses."""
-    line, interval, shown_cause = Line(), 0.02, None
+    line = Line()
+    interval = 0.02
+    shown_cause = None
     try:
         while (job := jobs.describe(job_id)).status not in (*ENDED, *statuses):
             cause = wait_cause(job)

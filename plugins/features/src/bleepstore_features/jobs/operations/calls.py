@@ -64,7 +64,8 @@ _REQUESTED = {
 
 def _paging(x: Exchange) -> tuple[int | None, int]:
     """``nextToken`` and ``maxResults``. Raises S3Error."""
-    token, limit = x.query.get("nextToken"), content_length(x.query.get("maxResults", "0"))
+    token = x.query.get("nextToken")
+    limit = content_length(x.query.get("maxResults", "0"))
     position = None if token is None else content_length(token)
     if token is not None and (position is None or position >= 1 << 63):
         raise JobError("InvalidNextTokenException")

@@ -53,7 +53,9 @@ async def read_request(x: Exchange) -> bytes:
 
 async def create_job(x: Exchange) -> Reply:
     """A repeated request with the same token returns the job of the first one."""
-    reads, job_id, account = reads_of(x), str(uuid.uuid4()), x.identity.account
+    reads = reads_of(x)
+    job_id = str(uuid.uuid4())
+    account = x.identity.account
     assert account is not None
     # If a misspelled filter were ignored, the job would change all objects.
     request = await xml.read_in_turns(CreateJobRequest, await read_request(x), skipped=())
@@ -118,7 +120,8 @@ async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
         _check_manifest(request.manifest)
     elif generator is not None:
         ManifestGenerator(generator)
-    folders, report = [manifest_folder(request, job_id)], request.report
+    folders = [manifest_folder(request, job_id)]
+    report = request.report
     if report is not None and report.enabled:
         if report.format not in (None, REPORT_FORMAT):
             raise bad_request(f"The Format of Report must be {REPORT_FORMAT}.")
@@ -182,7 +185,8 @@ async def add_job_tasks(x: Exchange) -> Reply:
 
 async def _store(job: BatchJob, lines: list[str], *, is_last: bool) -> None:
     """Raises Refused, JobWaits and S3Error."""
-    space, first = TaskSpace(job), job.record.total + 1
+    space = TaskSpace(job)
+    first = job.record.total + 1
     try:
         for start in range(0, len(lines), PAGE):
             tasks = [

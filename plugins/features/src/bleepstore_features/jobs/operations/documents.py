@@ -67,7 +67,8 @@ def list_entry(job: JobRecord) -> shapes.JobListDescriptor:
 def descriptor(job: JobRecord, arn: str) -> shapes.JobDescriptor:
     request = xml.read(shapes.CreateJobRequest, job.request)
     failure = shapes.JobFailure(failure_code=job.failure_code, failure_reason=job.failure)
-    folder, generated = manifest_folder(request, job.id), None
+    folder = manifest_folder(request, job.id)
+    generated = None
     if folder is not None and job.manifest_etag:
         location = shapes.JobManifestLocation(
             object_arn=f"{ARN}{folder.bucket}/{folder.prefix}manifest.json", e_tag=job.manifest_etag

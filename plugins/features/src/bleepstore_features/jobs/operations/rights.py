@@ -71,7 +71,8 @@ async def job_to_change(x: Exchange) -> JobRecord:
 
 async def authorize_job_call(x: Exchange) -> None:
     """Authorize a request before its body is read. Raises S3Error AccessDenied."""
-    identity, action = x.identity, x.operation.permission.action
+    identity = x.identity
+    action = x.operation.permission.action
     access = Access(identity=identity, permission=x.operation.permission, exchange=x)
     decision = await vote(access)
     resource = "*" if identity.account is None else job_arn(x, identity.account.id, _job_id(x) or "*")

@@ -46,7 +46,8 @@ def _days(text: str) -> int:
 
 
 def _show(reply: Json) -> Iterator[Shown]:
-    days, versioning = reply["days"], reply["versioning"]
+    days = reply["days"]
+    versioning = reply["versioning"]
     if days is not None and versioning == "Enabled":
         yield f"deleted and replaced objects are kept for {days} day{'' if days == 1 else 's'}"
     elif days is not None:

@@ -32,7 +32,8 @@ def run(options: Namespace) -> int:
 
     def ask(server: BlockingClient) -> Json:
         totals: dict[tuple[str, str], Json] = {}
-        looked, after = 0, None
+        looked = 0
+        after = None
         while True:
             page = server.call("GET", *path, days=options.days, after=after, disabled=int(options.disabled))
             looked, after = looked + page["looked_at"], page["after"]

@@ -76,7 +76,8 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     options.bucket, options.prefix = options.bucket.with_key(options.prefix)
-    line, totals = Line(), dict[str, Total]()
+    line = Line()
+    totals = dict[str, Total]()
     with admin_client(options) as server:
         server.wait(CALL_TIMEOUT)
         try:

@@ -62,9 +62,12 @@ async def _page(call: Call, *, repair: bool) -> Json:
     cursor = Cursor.load(after) if (after := call.query.get("after")) else Cursor(target=names[0])
     if cursor.target not in targets:
         raise AdminError("Conflict", f"The rules of {bucket.name} have changed. Run the check again.")
-    target, results, error = targets[cursor.target], Results(), None
+    target = targets[cursor.target]
+    results = Results()
+    error = None
     if not cursor.started:
-        cursor.started, cursor.was_walking = services.clock(), target.walked is not None
+        cursor.started = services.clock()
+        cursor.was_walking = target.walked is not None
     try:
         async with aclosing(await open_destination(services, bucket, target.target)) as destination:
             await _authorize_target(call, target)
@@ -72,7 +75,8 @@ async def _page(call: Call, *, repair: bool) -> Json:
             copies = CopyCheck(services, destination, target, deep=deep)
             has_more = await Merge(request, rules, copies, cursor, results).run()
     except ClientError as fault:
-        has_more, error = False, shown(failures.message(fault))
+        has_more = False
+        error = shown(failures.message(fault))
     if repair and (queued := await queue_again(services, target, results.findings)):
         text = "%s has queued %d versions of %s for the replication target %s again"
         log.info(text, call.caller, queued, target.bucket_name, target.target)

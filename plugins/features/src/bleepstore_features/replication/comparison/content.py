@@ -72,7 +72,8 @@ class ContentCheck:
 
     async def _has_same_bytes(self) -> bool:
         """One side is read after the other, so that no connection is idle while a disk is slow."""
-        destination, record = self._destination, self._record
+        destination = self._destination
+        record = self._record
         async with contextlib.aclosing(self._services.objects.read(record)) as pieces:
             expected = await _digest(pieces)
         async with await destination.client.get_object(destination.bucket, record.key, self._copy) as reply:

@@ -110,7 +110,8 @@ class CopyCheck:
 
     async def list_versions(self, prefix: str, after: str, limit: int) -> Page:
         """One page of the versions in the target bucket."""
-        client, bucket = self.destination.client, self.destination.bucket
+        client = self.destination.client
+        bucket = self.destination.bucket
         return await _repeated(lambda: client.list_versions(bucket, prefix, after=after, limit=limit))
 
     async def has_copy(self, key: str, version: str) -> bool:
@@ -130,7 +131,8 @@ class CopyCheck:
 
     async def without_original(self, copies: Sequence[Object]) -> list[Object]:
         """The copies that only the target has. A copy that is being sent is not in the ledger yet."""
-        target, sending = self.target, set()
+        target = self.target
+        sending = set()
         for key in {copy.key for copy in copies}:
             queued = await self.reads.queued_versions(target.bucket, target.target, key)
             if any(version.tried for version in queued):
@@ -182,7 +184,8 @@ class CopyCheck:
         return None
 
     async def _compare(self, suspect: Suspect, copy: Object) -> Finding | None:
-        entry, metadata = suspect.entry, self.services.metadata
+        entry = suspect.entry
+        metadata = self.services.metadata
         if detail := _difference(entry, suspect.standing, copy):
             return self._needs_copy(DIFFERS, entry, detail)
         if not self._deep or suspect.copy is None:
@@ -223,13 +226,15 @@ class CopyCheck:
 
     async def _listed_version(self, key: str, version: str) -> Object | None:
         """Search the versions of a key. SeaweedFS answers HEAD of a delete marker with 404, not 405."""
-        after, was_listed = "", False
+        after = ""
+        was_listed = False
         for _ in range(MAX_SEARCHED_PAGES):
             page = await self.list_versions(key, after, PAGE)
             copies = {copy.version: copy for copy in page.objects if copy.key == key}
             if version in copies or not page.following or (was_listed and not copies):
                 return copies.get(version)
-            after, was_listed = page.following, bool(copies)
+            after = page.following
+            was_listed = bool(copies)
         return None
 
     async def _is_hidden(self, entry: VersionEntry, version: str) -> bool:

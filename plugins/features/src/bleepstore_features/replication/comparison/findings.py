@@ -9,8 +9,14 @@ from typing import NamedTuple
 from bleepstore.metadata import VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION
 
-MISSING, DIFFERS, NOT_LATEST, WRONG_ORDER = "missing", "differs", "not_latest", "wrong_order"
-PENDING, FAILED, UNREADABLE, TARGET_ONLY = "pending", "failed", "unreadable", "target_only"
+MISSING = "missing"
+DIFFERS = "differs"
+NOT_LATEST = "not_latest"
+WRONG_ORDER = "wrong_order"
+PENDING = "pending"
+FAILED = "failed"
+UNREADABLE = "unreadable"
+TARGET_ONLY = "target_only"
 DELETE_FIRST = "a BleepStore keeps one copy of a version: delete it at the target by its id, and repair again"
 
 

@@ -136,7 +136,8 @@ class Merge:
 
     async def run(self) -> bool:
         """Returns whether more versions follow. Raises ClientError."""
-        cursor, copies = self._cursor, self._copies
+        cursor = self._cursor
+        copies = self._copies
         while True:
             await Pacer.of(copies.services).pace()
             page = await copies.list_versions(self._request.prefix, cursor.listing, PAGE)
@@ -156,7 +157,9 @@ class Merge:
 
     async def _compare_next(self, listed: Listed) -> bool:
         """Compare a page of the source. Returns whether the target's page may cover further versions."""
-        cursor, target, copies = self._cursor, self._target, self._copies
+        cursor = self._cursor
+        target = self._target
+        copies = self._copies
         await Pacer.of(copies.services).pace()
         after = cursor.key, place_id(cursor.seq) if cursor.key else ""
         page = await copies.services.metadata.list_versions(
@@ -167,8 +170,10 @@ class Merge:
         standings = await copies.reads.standings(target.bucket, target.target, places)
         for entry in entries:
             if entry.key != cursor.key:
-                cursor.has_newer, self._position = False, -1
-            cursor.key, cursor.seq = entry.key, entry.seq
+                cursor.has_newer = False
+                self._position = -1
+            cursor.key = entry.key
+            cursor.seq = entry.seq
             self._compare(entry, standings.get((entry.key, entry.seq)), listed)
             if len(self._suspects) == PARALLEL:
                 await self._confirm()
@@ -178,7 +183,8 @@ class Merge:
         return page.truncated and len(entries) == len(page.entries)
 
     def _compare(self, entry: VersionEntry, standing: Standing | None, listed: Listed) -> None:
-        cursor, counts = self._cursor, self._results.counts
+        cursor = self._cursor
+        counts = self._results.counts
         if standing is not None and (reason := self._exclusion(entry, standing)):
             counts.excluded += 1
             self._results.exclusions[reason] += 1
@@ -264,7 +270,8 @@ class Merge:
             self._results.counts.target_only += 1
             self._results.counts.target_only_latest += copy.is_latest
             if self._request.target_only:
-                detail, version = "the latest version" if copy.is_latest else "", copy.version or NULL_VERSION
+                detail = "the latest version" if copy.is_latest else ""
+                version = copy.version or NULL_VERSION
                 self._results.findings.append(
                     Finding(TARGET_ONLY, copy.key, version, copy.is_delete_marker, detail)
                 )

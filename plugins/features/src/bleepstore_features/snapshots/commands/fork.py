@@ -21,7 +21,8 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     bucket, has_snapshot, snapshot = options.source.partition("@")
-    path, name = ("buckets", bucket, "forks"), options.new_bucket
+    path = ("buckets", bucket, "forks")
+    name = options.new_bucket
 
     def add(server: BlockingClient) -> Json:
         content = {"name": name, "snapshot": snapshot if has_snapshot else None}

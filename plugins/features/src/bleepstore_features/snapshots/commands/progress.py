@@ -14,7 +14,8 @@ def wait_until_ready(server: BlockingClient, copy: Json, noun: str, *path: str) 
     line = Line()
     try:
         while copy["state"] != "ready":
-            done, total = copy["objects"], copy["objects"] + copy["remaining"]
+            done = copy["objects"]
+            total = copy["objects"] + copy["remaining"]
             line.show(f"{format_bar(done, total)}  {done:,} of at most {counted(total, 'object')}")
             time.sleep(PROGRESS_INTERVAL)
             copy = server.call("GET", *path)

@@ -109,7 +109,8 @@ async def _association(request: Request, iam: Iam, verb: str) -> tuple[Holder, l
     if not is_authorized:
         await iam.authorize(f"{verb}UserPolicy")
     content = await request.decrypted()
-    user, group = member(content, "user", str), member(content, "group", str)
+    user = member(content, "user", str)
+    group = member(content, "group", str)
     names = member(content, "policies", list)
     if bool(user) is bool(group) or not names or not all(isinstance(name, str) for name in names):
         raise MinioError("XMinioAdminInvalidArgument", "Name one or more policies, and a user or a group.")

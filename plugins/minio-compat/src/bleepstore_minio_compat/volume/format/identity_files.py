@@ -106,7 +106,9 @@ class IdentityFiles:
 
     def _names(self, folder: str) -> Iterator[tuple[str, Problem | None]]:
         """The paths below `folder` that have its file, or cannot be listed. A name can contain `/`."""
-        root, top, paths = self.volume.root, (*_IAM, folder), [tuple[str, ...]()]
+        root = self.volume.root
+        top = (*_IAM, folder)
+        paths = [tuple[str, ...]()]
         while paths:
             path = paths.pop()
             try:
@@ -187,7 +189,8 @@ def _key(name: str, document: dict[str, Any]) -> Key:
 
 
 def _service_account(name: str, document: dict[str, Any]) -> Key:
-    key, credentials = _key(name, document), document["credentials"]
+    key = _key(name, document)
+    credentials = document["credentials"]
     key.parent, key.groups = _member(credentials, "parentUser", str), _texts(credentials, "groups")
     key.name = _member(credentials, "name", str, optional=True)
     key.description = _member(credentials, "description", str, optional=True)

@@ -49,13 +49,15 @@ _ETAG = re.compile(r"(?!0{32})[0-9a-f]{32}(?:-([1-9][0-9]{0,4}))?")
 
 def walk(root: Path, bucket: str) -> Generator[StoredObject, None, None]:
     """An empty folder is the object `NAME/`."""
-    names, is_empty = [bucket], False
+    names = [bucket]
+    is_empty = False
     stack = [entries(root, (bucket,))]  # not recursive, because a key can have 512 levels
     while stack:
         try:
             entry = next(stack[-1], None)
         except UnreadableError as error:
-            entry, is_empty = None, False
+            entry = None
+            is_empty = False
             yield _unreadable("/".join(names[1:]), error.problem)
         if entry is None:
             if is_empty:

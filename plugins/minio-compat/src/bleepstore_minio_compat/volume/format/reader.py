@@ -80,7 +80,9 @@ class Volume:
 
     def _separate_settings(self, bucket: str) -> Bucket:
         """The folders next to these files have the `fs.json` of objects."""
-        folder, settings, unknown = (_SYSTEM, "buckets", bucket), {}, []
+        folder = (_SYSTEM, "buckets", bucket)
+        settings = {}
+        unknown = []
         for name, file_type in entries(self.root, folder) if folder_exists(self.root, folder) else ():
             if file_type == stat.S_IFDIR or name.startswith(".") or name == "listener.json":
                 continue

@@ -5,7 +5,10 @@ import base64
 from bleepstore_minio_compat.volume.format.reasons import damaged, unknown_format
 from bleepstore_minio_compat.volume.format.records import Checksum
 
-_TRAILER, _MULTIPART, _WITH_PARTS, _FULL_OBJECT = 1, 64, 128, 512
+_TRAILER = 1
+_MULTIPART = 64
+_WITH_PARTS = 128
+_FULL_OBJECT = 512
 _ALGORITHMS = {2: ("SHA256", 32), 4: ("SHA1", 20), 8: ("CRC32", 4), 16: ("CRC32C", 4), 256: ("CRC64NVME", 8)}
 
 

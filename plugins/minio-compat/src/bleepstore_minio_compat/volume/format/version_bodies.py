@@ -16,7 +16,8 @@ from bleepstore_minio_compat.volume.format.version_bytes import BLOCK_SIZE, stor
 
 MAX_ITEMS = 1_000_000
 """Maximum items in all versions of an object. Each is about 20 times as large in memory as in the file."""
-_OBJECT, _DELETE_MARKER = 1, 2
+_OBJECT = 1
+_DELETE_MARKER = 2
 _BODY_NAMES = {_OBJECT: "V2Obj", _DELETE_MARKER: "DelObj"}
 _FIELDS = {
     _OBJECT: {"ID", "MTime", "MetaSys", "MetaUsr", "DDir", "Size", "CSumAlgo"}
@@ -25,7 +26,9 @@ _FIELDS = {
     _DELETE_MARKER: {"ID", "MTime", "MetaSys"},
 }
 _LAYOUT = {"EcAlgo": 1, "EcBSize": BLOCK_SIZE, "EcIndex": 1, "CSumAlgo": 1}
-_FREE, _USES_DATA_FOLDER, _INLINE = 1, 2, 4
+_FREE = 1
+_USES_DATA_FOLDER = 2
+_INLINE = 4
 _ETAG = re.compile(r"[0-9a-f]{32}(?:-([1-9][0-9]{0,4}))?")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -33,7 +36,8 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 def parse_versions(data: bytes, folder: tuple[str, ...]) -> tuple[Version, ...]:
     """The versions in the `xl.meta` of the object in `folder`, oldest first, except deleted ones."""
     meta = xl_meta.parse(data)
-    versions, items = [], 0
+    versions = []
+    items = 0
     for entry in reversed(meta.entries):
         if version := _version(entry, meta.inline, folder):
             items += len(version.parts) + len(version.metadata) + len(version.tags)
@@ -100,7 +104,8 @@ def _refuse_unknown(kind: str, names: set[str]) -> None:
 
 
 def _require_one_drive(entry: xl_meta.Entry, fields: Mapping[str, object]) -> None:
-    parity, data = member(fields, "EcN", int), member(fields, "EcM", int)
+    parity = member(fields, "EcN", int)
+    data = member(fields, "EcM", int)
     # Zeros: a newer release rewrote the header of an older one.
     if entry.drives not in ((), (0, 0), (parity, data)):
         raise damaged("header and body of the version have different numbers of drives")
@@ -112,7 +117,8 @@ def _require_one_drive(entry: xl_meta.Entry, fields: Mapping[str, object]) -> No
 
 
 def _parts(fields: Mapping[str, object]) -> tuple[Part, ...]:
-    numbers, sizes = list_member(fields, "PartNums", int), list_member(fields, "PartSizes", int)
+    numbers = list_member(fields, "PartNums", int)
+    sizes = list_member(fields, "PartSizes", int)
     if not numbers or numbers != sorted(set(numbers)) or numbers[0] < 1 or numbers[-1] > MAX_PARTS:
         raise damaged("the part numbers are not valid")
     if len(sizes) != len(numbers) or min(sizes) < 0 or sum(sizes) != member(fields, "Size", int):

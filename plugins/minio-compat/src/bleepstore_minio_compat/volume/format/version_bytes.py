@@ -71,7 +71,8 @@ def _blocks(root: Path, version: Version, part: Part) -> Generator[bytes, None, 
     if not part.size:
         return
     with _open_part(root, version, part) as file:
-        actual, expected = file.seek(0, io.SEEK_END), stored_size(part.size)
+        actual = file.seek(0, io.SEEK_END)
+        expected = stored_size(part.size)
         if actual != expected:
             raise damaged(f"part.{part.number} has {actual} bytes instead of {expected}")
         file.seek(0)
@@ -89,7 +90,8 @@ def _without_hashes(file: BinaryIO, part: Part) -> Iterator[bytes]:
 
 
 def _open_part(root: Path, version: Version, part: Part) -> AbstractContextManager[BinaryIO]:
-    folder, inline = version.location.folder, version.location.inline
+    folder = version.location.folder
+    inline = version.location.inline
     if inline is not None and not (folder and folder_exists(root, folder)):
         return io.BytesIO(inline)
     return open_file(root, (*folder, f"part.{part.number}"))

@@ -86,7 +86,8 @@ def checksum(versions: bytes) -> int:
 
 def _entries(data: bytes) -> list[Entry]:
     values = Values(data, "the list of versions")
-    header_version, body_version = values.take(int), values.take(int)
+    header_version = values.take(int)
+    body_version = values.take(int)
     length = _HEADER_LENGTHS.get((header_version, body_version))
     if length is None:
         raise unknown_format(f"xl.meta has header version {header_version} and body version {body_version}")

@@ -89,7 +89,8 @@ class NewKey:
 
 class KeyImport:
     def __init__(self, store: StoreIam, outcomes: Outcomes) -> None:
-        self._store, self._outcomes = store, outcomes
+        self._store = store
+        self._outcomes = outcomes
 
     async def add(self, change: Change, new: NewKey, user: str) -> None:
         """Add a key, or move it from the orphans. Raises S3Error."""
@@ -128,7 +129,8 @@ class KeyImport:
     async def compare(self, new: NewKey, stored: Json) -> None:
         """Report a key that its user has already. ``stored``: its element of ListAccessKeys."""
         expires = stored["Expiration"] and datetime.fromisoformat(stored["Expiration"])
-        policy, is_active = unquote(stored["PolicyDocument"] or "{}"), stored["Status"] == "Active"
+        policy = unquote(stored["PolicyDocument"] or "{}")
+        is_active = stored["Status"] == "Active"
         has_no_rights = not is_active and have_same_statements(policy, stored_policy(DENY_ALL))
         if has_no_rights and new.policy and not have_same_statements(policy, new.policy):
             new = NewKey.without_rights(new.key, "an earlier import could not carry over its policy")

@@ -17,7 +17,8 @@ _OTHER_REMEDY = "restore its files and import again, or create it with `mc admin
 
 class Outcomes:
     def __init__(self, report: Callable[[IdentityResult], None], *, dry_run: bool) -> None:
-        self._report, self._dry_run = report, dry_run
+        self._report = report
+        self._dry_run = dry_run
 
     def imported(self, name: str, cause: str = "", remedy: str = "") -> None:
         """``cause``: why it is disabled."""

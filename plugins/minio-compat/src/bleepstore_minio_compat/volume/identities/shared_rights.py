@@ -34,7 +34,9 @@ INVALID = "XMinioAdminInvalidArgument"
 
 class SharedRights:
     def __init__(self, files: IdentityFiles, store: StoreIam, outcomes: Outcomes) -> None:
-        self._files, self._store, self._outcomes = files, store, outcomes
+        self._files = files
+        self._store = store
+        self._outcomes = outcomes
         self._documents: dict[str, dict[str, Any] | Problem] = {}
         self._usable: dict[str, bool] = {}
         """Whether a policy has the same content here, by name."""

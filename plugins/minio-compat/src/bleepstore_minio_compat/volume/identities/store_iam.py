@@ -31,7 +31,8 @@ _MISSING = ("NoSuchEntity", "ValidationError")
 class StoreIam:
     def __init__(self, settings: Settings, services: Services | None, *, dry_run: bool) -> None:
         """``services``: ``None`` for a dry run without a store."""
-        self._services, self._dry_run = services, dry_run
+        self._services = services
+        self._dry_run = dry_run
         # A dry run neither creates the store nor turns the dialect on.
         if services is None:
             dialect = settings.server.dialect or settings.server.new_store_dialect

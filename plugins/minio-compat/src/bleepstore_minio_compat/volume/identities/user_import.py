@@ -42,13 +42,15 @@ async def import_identities(
 ) -> None:
     """See ``ImportSource.import_identities``."""
     root, kms_key = await asyncio.to_thread(_root_and_kms_key, settings)
-    files, store = IdentityFiles(volume, kms_key), StoreIam(settings, services, dry_run=dry_run)
+    files = IdentityFiles(volume, kms_key)
+    store = StoreIam(settings, services, dry_run=dry_run)
     outcomes = Outcomes(report, dry_run=dry_run)
     users = _valid_keys("user", await asyncio.to_thread(files.users), outcomes)
     accounts = _valid_keys("service account", await asyncio.to_thread(files.service_accounts), outcomes)
     if any((*users.values(), *accounts.values())) and not await _prepare_key_file(store, outcomes):
         return
-    rights, keys = SharedRights(files, store, outcomes), KeyImport(store, outcomes)
+    rights = SharedRights(files, store, outcomes)
+    keys = KeyImport(store, outcomes)
     await rights.import_policies()
     await rights.import_groups()
     by_parent: dict[str, list[Key]] = {}
@@ -122,8 +124,12 @@ class UserImport:
         outcomes: Outcomes,
         root: str | None,
     ) -> None:
-        self._files, self._store, self._rights, self._outcomes = files, store, rights, outcomes
-        self._keys, self._root = KeyImport(store, outcomes), root
+        self._files = files
+        self._store = store
+        self._rights = rights
+        self._outcomes = outcomes
+        self._keys = KeyImport(store, outcomes)
+        self._root = root
 
     async def import_user(self, user: Key, keys: list[Key]) -> list[Key]:
         """``keys``: its service accounts. Returns those that still need a user."""

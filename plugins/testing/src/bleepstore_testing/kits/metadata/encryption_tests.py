@@ -23,7 +23,8 @@ from bleepstore_testing.kits.metadata.kit_store import OWNER, KitBase, Store, re
 from bleepstore_testing.kits.metadata.object_lock_tests import locked_bucket, put_locked, remove
 from bleepstore_testing.kits.metadata.usage_tests import limit_bytes
 
-_OLD, _NEW = Encryption(SSE_S3, 1, "old"), Encryption(SSE_S3, 1, "new")
+_OLD = Encryption(SSE_S3, 1, "old")
+_NEW = Encryption(SSE_S3, 1, "new")
 _KMS = Encryption(SSE_KMS, 1, "of-kms", True, "arn:aws:kms:us-east-1:000000000000:key/one", "e30=", True)
 _CUSTOMER = Encryption(SSE_C, 1, salt="00ff", key_check="ff00")
 _KEY = DataKey(id="z", kms_key="", generation=1, provider="", provider_key="", wrapped=b"\x00\xff")

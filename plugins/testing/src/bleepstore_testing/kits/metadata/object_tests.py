@@ -177,7 +177,8 @@ class ObjectTests(KitBase):
         await store.put(bucket, "k", etag="f")
         upload = await store.begin_with_parts(bucket, "k")
         before = await store.everything(bucket)
-        none_match, match = c.Condition(if_none_match=True), c.Condition(if_match=("e",))
+        none_match = c.Condition(if_none_match=True)
+        match = c.Condition(if_match=("e",))
         ids = {"bucket": bucket.id, "key": "k"}
         cases: list[tuple[Reason, type[c.Command], dict[str, Any]]] = [
             (Reason.BUCKET_EXISTS, c.CreateBucket, {"name": "bucket", "owner": "x", "region": "r"}),

@@ -48,8 +48,11 @@ class SearchTests(KitBase):
     async def test_search_words_ignores_case_accents_and_order(self, store: Store) -> None:
         """A word with ``*`` begins after a slash or a space, and ends at the end of the key."""
         bucket = await store.make_bucket()
-        composed, decomposed, plain = "Caf\u00e9 Plan.PDF", "a/cafe\u0301 plan.pdf", "a/CAFE_plan.pdf.bak"
-        street, null = "Stra\u00dfe/\u0141\u00f3d\u017a \u00d8.txt", "x\x00100%"
+        composed = "Caf\u00e9 Plan.PDF"
+        decomposed = "a/cafe\u0301 plan.pdf"
+        plain = "a/CAFE_plan.pdf.bak"
+        street = "Stra\u00dfe/\u0141\u00f3d\u017a \u00d8.txt"
+        null = "x\x00100%"
         for size, key in enumerate((composed, decomposed, plain, street, null)):
             await store.put(bucket, key, size=size)
         for words, wanted in (

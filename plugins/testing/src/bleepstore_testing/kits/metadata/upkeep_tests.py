@@ -127,7 +127,8 @@ class UpkeepTests(KitBase):
     async def test_readings_overlap(self, store: Store) -> None:
         """Reads can end in any order."""
         bucket = await store.make_bucket()
-        first, second = store.engine.reading(), store.engine.reading()
+        first = store.engine.reading()
+        second = store.engine.reading()
         await store.put(bucket, "k", blob="1")
         with first:
             await store.put(bucket, "k", blob="2")
@@ -135,7 +136,8 @@ class UpkeepTests(KitBase):
                 await store.put(bucket, "k", blob="3")
             assert await store.garbage() == []
         assert await store.garbage() == ["1", "2"]
-        third, fourth = store.engine.reading(), store.engine.reading()
+        third = store.engine.reading()
+        fourth = store.engine.reading()
         third.__enter__()
         await store.put(bucket, "k", blob="4")
         fourth.__enter__()
@@ -372,7 +374,8 @@ class UpkeepTests(KitBase):
         bucket, surplus = await store.make_bucket(), store.engine.last_surplus_event
         await store.apply(c.FollowEvents, sinks=("kit",))
         assert await surplus(before=store.now + 1, most=10) == 0
-        seqs, times = [], []
+        seqs = []
+        times = []
         for number in range(6):
             times.append(store.now)
             seqs.append((await store.put(bucket, str(number))).seq)

@@ -64,8 +64,10 @@ async def limit_bytes(
 
 async def do_something(store: Store, buckets: list[BucketRecord], chance: random.Random) -> None:
     """A random write to one of the buckets, which may be refused."""
-    bucket, key = chance.choice(buckets), chance.choice("abcdef")
-    size, number = chance.randrange(20), chance.randrange(1, 4)
+    bucket = chance.choice(buckets)
+    key = chance.choice("abcdef")
+    size = chance.randrange(20)
+    number = chance.randrange(1, 4)
     uploads = await store.uploads(bucket)
     found = await store.find(chance.choice(buckets), chance.choice("abcdef"))
     upload = chance.choice([one for one in uploads.entries if isinstance(one, UploadRecord)] or [None])

@@ -99,7 +99,8 @@ class Model:
 
 async def do_something(store: Store, bucket: BucketRecord, model: Model, chance: random.Random) -> None:
     """A random write that affects versions, in the engine and in the model."""
-    key, size = chance.choice("abc"), chance.randrange(1, 20)
+    key = chance.choice("abc")
+    size = chance.randrange(1, 20)
     existing = [(name, version) for name, kept in model.keys.items() for version in kept]
     match chance.randrange(12):
         case 0 | 1 | 2 | 3:
@@ -163,7 +164,8 @@ class VersionTests(KitBase):
     async def test_versions_are_those_of_a_list_per_key(self, store: Store, seed: int) -> None:
         """The writes and their order are random. Each blob becomes garbage once, with its last reference."""
         chance = random.Random(seed)  # noqa: S311 - the same writes every time
-        model, blobs = Model(), set[str]()
+        model = Model()
+        blobs = set[str]()
         bucket = await store.make_bucket()
         for _ in range(80):
             await do_something(store, bucket, model, chance)
@@ -184,7 +186,9 @@ class VersionTests(KitBase):
         bucket = await store.make_bucket()
         for _ in range(40):
             await do_something(store, bucket, model, chance)
-        after, met, expected = ("", ""), [], model.listed()
+        after = ("", "")
+        met = []
+        expected = model.listed()
         while True:
             page = await versions(store, bucket, after, limit=2)
             for entry in page.entries:

@@ -33,7 +33,8 @@ def refused(code: str, status: int | None = None) -> Iterator[dict[str, Any]]:
         yield reply
     except ClientError as error:
         reply.update(error.response)
-        found, number = reply["Error"]["Code"], reply["ResponseMetadata"]["HTTPStatusCode"]
+        found = reply["Error"]["Code"]
+        number = reply["ResponseMetadata"]["HTTPStatusCode"]
         expected = code if status is None else f"{code} {status}"
         if found != code or number != (status or number):
             if says_missing(error):

@@ -179,7 +179,8 @@ class _Recorder:
     pytest_runtest_setup = pytest_runtest_teardown = pytest_runtest_call
 
     def pytest_runtest_logstart(self) -> None:
-        self._outcome, self._seconds = (PASSED, ""), 0.0
+        self._outcome = (PASSED, "")
+        self._seconds = 0.0
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(

@@ -263,7 +263,8 @@ class StorageKit(ReadingTests):
         self, storage: StorageBackend, steps: int
     ) -> None:
         """Cancel the write after this number of turns of the event loop."""
-        name, before = new_name(), set(self.traces(storage))
+        name = new_name()
+        before = set(self.traces(storage))
         writing = await cancel_after(steps, self.put(storage, *[random_bytes(MIB)] * 3, name=name))
         if writing.cancelled():
             await self.expect_cut_off(storage, name, before, random_bytes(MIB) * 3)

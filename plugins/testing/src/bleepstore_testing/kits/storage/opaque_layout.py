@@ -44,7 +44,8 @@ class OpaqueStorageKit(StorageKit):
         assert await self.put(storage, b"named", name=name) == Blob(name=name, size=5)
 
     async def test_blob_is_written_and_published_in_one_call(self, storage: StorageBackend) -> None:
-        data, verified = random_bytes(300_000), []
+        data = random_bytes(300_000)
+        verified = []
         staged = await self.stage(storage, size=len(data))
         blob = await staged.publish_whole(data, lambda: verified.append(data))
         await staged.settle()
@@ -84,7 +85,8 @@ class OpaqueStorageKit(StorageKit):
         self, make_backend: StorageFactory, storage: StorageBackend
     ) -> None:
         """Blobs that were deleted, discarded, or cancelled at some turn of the event loop in ``publish``."""
-        before, data = set(self.traces(storage)), random_bytes(MIB)
+        before = set(self.traces(storage))
+        data = random_bytes(MIB)
         gone = {"deleted": await self.put(storage, data)}
         await storage.delete(gone["deleted"].name)
         for turns in (None, *range(6)):

@@ -32,7 +32,8 @@ async def restore_object(x: Exchange) -> Reply:
     request = await read_document(x, RestoreRequest, skipped=("SelectParameters", "OutputLocation"))
     if request.type is not None:
         raise S3Error("NotImplemented", "RestoreObject with a Type is not implemented. Restore with Days.")
-    days, tier = _days(request), _tier(request)
+    days = _days(request)
+    tier = _tier(request)
     is_instant = is_lenient(x.services)
 
     async def command(version: ObjectRecord) -> StartRestore:

@@ -45,7 +45,8 @@ class ActiveFault:
 
     def matches(self, x: Exchange) -> bool:
         """Whether operation, bucket, user and key fit. The keys of DeleteObjects are not compared here."""
-        fault, operation = self.fault, x.operation.name
+        fault = self.fault
+        operation = x.operation.name
         if not fault.applies_to(operation) or fault.user not in (None, user_name(x.identity)):
             return False
         if fault.operation is None and x.operation.service != "s3":

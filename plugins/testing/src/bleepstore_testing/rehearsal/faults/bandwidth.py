@@ -22,7 +22,8 @@ async def limit_bandwidth(match: Match, handler: Handler, x: Exchange) -> Reply:
     """A request counts only if it or its reply has a body."""
     turns: _Turns = x.services.shared.setdefault(_Turns, _Turns())
     uploads, downloads = turns.setdefault(match.active, (asyncio.Lock(), asyncio.Lock()))
-    upload, body = _Transfer(match, uploads), connection_body(x)
+    upload = _Transfer(match, uploads)
+    body = connection_body(x)
     await upload.pause(body.received)  # the beginning of a form is read before its key is known
     body.slow_down(upload.pause)
     reply = await handler(x)

@@ -22,7 +22,8 @@ class FaultError(AdminError):
 
 
 async def create_fault(call: Call) -> Json:
-    services, faults = call.services, ActiveFaults.of(call.services)
+    services = call.services
+    faults = ActiveFaults.of(call.services)
     fault = read_fault(call.content, services)
     if len(faults) >= MAX_FAULTS:
         message = f"A server has at most {MAX_FAULTS} faults and holds: remove those that you no longer need."

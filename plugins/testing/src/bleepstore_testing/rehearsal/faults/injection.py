@@ -81,7 +81,8 @@ async def completed(handler: Handler, x: Exchange) -> Reply:
 
 
 async def _act(match: Match) -> None:
-    fault, x = match.fault, match.x
+    fault = match.fault
+    x = match.x
     fails = fault.error is not None and fault.when != "body" and not fault.fails_keys_of(x.operation.name)
     if not (fails or fault.disconnect or fault.delay or fault.hold) or not match.take():
         return

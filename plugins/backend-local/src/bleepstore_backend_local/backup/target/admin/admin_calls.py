@@ -52,7 +52,8 @@ def _is_outdated(call: Call, job: Json | None) -> bool:
 
     if job is None or job["finished"] is None:
         return job is None
-    now, directory = call.services.clock(), call.services.directory
+    now = call.services.clock()
+    directory = call.services.directory
     runs = () if directory is None else recorded_runs(directory)
     has_new_backup = any(job["began"] <= run.finished <= now and run.newest >= run.began for run in runs)
     return has_new_backup or not 0 <= now - job["finished"] < LIST_AGES[job["state"]]
@@ -79,12 +80,15 @@ async def search_backups(call: Call) -> Json:
 async def copy_from_backup(call: Call) -> Json:
     """CopyFromBackup."""
     _check_first_key(call)
-    number, overwrite = call.content.get("number"), call.content.get("overwrite", False)
+    number = call.content.get("number")
+    overwrite = call.content.get("overwrite", False)
     if number is not None and not (type(number) is int and 0 < number < 2**63):
         raise AdminError("InvalidArgument", "number must be the number of a backup, or null.")
     if not isinstance(overwrite, bool):
         raise AdminError("InvalidArgument", "overwrite must be true or false.")
-    bucket, key, new_key = _bucket(call), _key(call, "key"), _key(call, "new_key")
+    bucket = _bucket(call)
+    key = _key(call, "key")
+    new_key = _key(call, "new_key")
     if key is None:
         raise AdminError("InvalidArgument", "key must be a text. An empty one means the whole bucket.")
     request = {"bucket": bucket, "key": key, "number": number, "overwrite": overwrite, "new_key": new_key}

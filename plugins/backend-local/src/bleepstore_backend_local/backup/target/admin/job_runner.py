@@ -38,7 +38,8 @@ INTERRUPTION = "the process of the server that ran it has ended"
 
 async def run_jobs(services: Services, commands: ChildCommands) -> None:
     """A cancellation kills the children."""
-    jobs, tasks = SharedJobs(services), dict[str, asyncio.Task[None]]()
+    jobs = SharedJobs(services)
+    tasks = dict[str, asyncio.Task[None]]()
     try:
         while True:
             tasks = {id: task for id, task in tasks.items() if not task.done()}
@@ -58,8 +59,12 @@ async def run_jobs(services: Services, commands: ChildCommands) -> None:
 
 class _Job:
     def __init__(self, services: Services, commands: ChildCommands, kind: str, job: Json) -> None:
-        self._services, self._commands, self._jobs = services, commands, SharedJobs(services)
-        self._kind, self._id, self._request = kind, job["id"], job["request"]
+        self._services = services
+        self._commands = commands
+        self._jobs = SharedJobs(services)
+        self._kind = kind
+        self._id = job["id"]
+        self._request = job["request"]
         self._rows: dict[str, list[Json]] = {"backup": [], "state": [], "note": [], "finding": []}
         self._summary: Json | None = None
         self._last_line = ""

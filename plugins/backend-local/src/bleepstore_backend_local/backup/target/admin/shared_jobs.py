@@ -25,7 +25,8 @@ class SharedJobs:
     """A job has the members of ``BackupJob`` in the OpenAPI document, but its times are milliseconds."""
 
     def __init__(self, services: Services) -> None:
-        self._memory, self._clock = SharedMemory.of(services), services.clock
+        self._memory = SharedMemory.of(services)
+        self._clock = services.clock
         self._area = self._memory.area(JOBS_AREA)
 
     def all(self) -> dict[str, Json]:

@@ -83,13 +83,15 @@ async def _find(options: Namespace, wanted: Address, report: RetrievalReport) ->
 
 
 def _print_states(search: PointSearch, store: PresentStore, bucket: str, limit: int) -> None:
-    times, report = {point.number: point.time for point in search.points}, search.report
+    times = {point.number: point.time for point in search.points}
+    report = search.report
     width = max((len(format_time(time)) for time in times.values()), default=0)
     if limit and not report.as_json:
         report.say(_ROW.format(*_HEADING, width=width))
     rows = search.results.execute("SELECT * FROM states ORDER BY key, number DESC LIMIT ?", (limit,))
     for stored_key, modified, etag, size, is_intact, number in rows:
-        key, in_store = stored_key.decode(errors="replace"), store.has(bucket, stored_key, size, etag)
+        key = stored_key.decode(errors="replace")
+        in_store = store.has(bucket, stored_key, size, etag)
         answer = {True: "yes", False: "no", None: "-"}[in_store]
         cells = (format_time(modified), format_bytes(size), number, format_time(times[number]), answer, key)
         report.say(

@@ -38,7 +38,8 @@ def _arrange(options: Namespace) -> None:
     """The objects come first, unless the data directory does, as in other commands."""
     words = [word for word in (options.directory, options.objects, options.url) if word is not None]
     is_directory_first = len(words) > 1 and "://" not in words[0] and _has(words[0], DATABASE)
-    options.objects, options.directory = words.pop(int(is_directory_first)), None
+    options.objects = words.pop(int(is_directory_first))
+    options.directory = None
     wanted = object_address(options.objects)
     for word in words:
         if _has(folder := str(folder_of(word) or word), BACKUP_MARKER):

@@ -90,7 +90,9 @@ class ObjectCopy:
     def __init__(
         self, store: Services, bucket: BucketRecord, report: RetrievalReport, *, overwrite: bool
     ) -> None:
-        self._store, self._bucket, self._report = store, bucket, report
+        self._store = store
+        self._bucket = bucket
+        self._report = report
         self._condition = Condition(if_none_match=not overwrite)
 
     async def copy(self, backup: Services, row: ObjectRecord, key: str) -> tuple[int, Encryption | None]:
@@ -98,7 +100,8 @@ class ObjectCopy:
 
         The version has the present date. With the old date, a lifecycle rule could delete it again at once.
         """
-        store, bucket = self._store, self._bucket
+        store = self._store
+        bucket = self._bucket
         attributes = replace(row.attributes, encryption=await self._encryption(row.attributes.encryption))
         async with contextlib.aclosing(CheckedBody(backup, row, self._report)) as body:
             target = NewObject(bucket, key, attributes)

@@ -48,8 +48,10 @@ class PointChoice:
     def __init__(
         self, search: PointSearch, store: Services | None, wanted: Address, *, overwrite: bool
     ) -> None:
-        self._search, self._store = search, store
-        self._wanted, self._folder = wanted, folder_of(wanted)
+        self._search = search
+        self._store = store
+        self._wanted = wanted
+        self._folder = folder_of(wanted)
         self._overwrite = overwrite
         self._present: BucketRecord | None = None
         self.has_similar_keys = False
@@ -108,7 +110,8 @@ class PointChoice:
 
     def _checked(self, choice: Choice) -> Choice:
         """Raises CommandFailed if a later point may be the right one."""
-        search, point = self._search, choice.point
+        search = self._search
+        point = choice.point
         if (number := max(search.unreadable, default=0)) > point.number:
             raise CommandFailed(
                 f"{search.files.url}: backup {number} may have a newer state, but cannot be read: "

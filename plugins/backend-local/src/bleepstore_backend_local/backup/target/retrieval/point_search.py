@@ -46,7 +46,9 @@ class PointSearch:
     """The methods raise CommandFailed, and the errors that :func:`opened_search` turns into it."""
 
     def __init__(self, files: TargetFiles, folder: Path, report: RetrievalReport) -> None:
-        self.files, self.folder, self.report = files, folder, report
+        self.files = files
+        self.folder = folder
+        self.report = report
         self.points: Sequence[Point] = ()
         """The newest first."""
         self.unreadable: dict[int, str] = {}

@@ -36,7 +36,8 @@ class PresentStore:
     """The answers are only hints. There are none if this user cannot read a database."""
 
     def __init__(self, options: Namespace, connection: sqlite3.Connection | None) -> None:
-        self._options, self._connection = options, connection
+        self._options = options
+        self._connection = connection
 
     def has(self, bucket: str, key: bytes, size: int, etag: str) -> bool | None:
         rows = self._rows(_STATE, {"bucket": bucket, "key": key})
@@ -44,7 +45,8 @@ class PresentStore:
 
     def note_quicker_ways(self, wanted: Address, report: RetrievalReport, *, is_exact: bool = False) -> bool:
         """Name a deleted object that is still an older version, or in a snapshot. Returns whether one is."""
-        keys, ways = key_range(wanted, is_exact=is_exact), []
+        keys = key_range(wanted, is_exact=is_exact)
+        ways = []
         for key, since in self._rows(_OLDER_VERSION, keys) or ():
             moment = datetime.fromtimestamp((since - 1) / 1000, UTC).isoformat(timespec="milliseconds")
             ways.append((key, "as an older version", "--to", moment))
@@ -67,7 +69,8 @@ class PresentStore:
 @contextlib.contextmanager
 def present_store(options: Namespace) -> Iterator[PresentStore]:
     with contextlib.ExitStack() as stack:
-        connection, database = None, database_path(options.settings)
+        connection = None
+        database = database_path(options.settings)
         with contextlib.suppress(sqlite3.Error, OSError):
             if database is not None and (connection := _connection_to(database)) is not None:
                 stack.callback(connection.close)

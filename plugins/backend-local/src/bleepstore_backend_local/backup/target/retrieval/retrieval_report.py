@@ -17,7 +17,8 @@ class RetrievalReport:
         self.step, self.done, self.total = "search", 0, 0
         """The step ``search`` counts backups, and ``copy`` counts bytes."""
         self._line = Line()
-        self._prints_progress, self._printed_at = options.json and options.progress, float("-inf")
+        self._prints_progress = options.json and options.progress
+        self._printed_at = float("-inf")
 
     def say(self, text: str, **members: Any) -> None:
         """Print the text, or with ``--json`` the members."""
@@ -48,7 +49,8 @@ class RetrievalReport:
         return self._line.ticking(self._progress)
 
     def _progress(self) -> str:
-        done, total = min(self.done, self.total), self.total
+        done = min(self.done, self.total)
+        total = self.total
         if self._prints_progress and time.monotonic() >= self._printed_at + 1:
             self._printed_at = time.monotonic()
             self.say("", type="progress", step=self.step, done=done, total=total)

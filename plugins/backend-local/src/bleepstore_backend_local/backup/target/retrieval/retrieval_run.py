@@ -101,7 +101,9 @@ class RetrievalRun(ABC):
         self._report.note(
             f"{source}: {counted(count, 'object')}, {format_bytes(size)} in {describe_point(point)}."
         )
-        self._report.step, self._report.done, self._report.total = "copy", 0, size
+        self._report.step = "copy"
+        self._report.done = 0
+        self._report.total = size
         async with self._opened(point) as backup:
             saved = await backup.metadata.bucket(source.bucket)
             assert saved is not None
@@ -146,7 +148,8 @@ class RetrievalRun(ABC):
 
     async def _try_earlier_points(self) -> None:
         """Take a damaged object from the newest point that has the same state intact."""
-        search, chosen = self._search, self._choice.point
+        search = self._search
+        chosen = self._choice.point
         earlier = [point for point in search.points if point.number < chosen.number]
         async for point in search.walk(point for point in earlier if self._damaged):
             if not (keys := [key for key in [*self._damaged] if self._has_other_copy(point, key)]):
@@ -168,7 +171,8 @@ class RetrievalRun(ABC):
 
     def _has_other_copy(self, point: Point, key: str) -> bool:
         """Whether the point has the same state in other stored bytes. Another state ends the search."""
-        damaged, named = self._damaged[key], self._choice.source._replace(key=key)
+        damaged = self._damaged[key]
+        named = self._choice.source._replace(key=key)
         for owner, size, etag, *data in self._search.query(_STATE, key_range(named, is_exact=True)):
             if owner != self._choice.owner:
                 break

@@ -85,7 +85,9 @@ class StoreRetrieval(RetrievalRun):
         self._report.done += row.size
 
     async def _write(self, backup: Services, row: ObjectRecord) -> str:
-        key, dialect, version = self._new_key(row), self._store.dialect, None
+        key = self._new_key(row)
+        dialect = self._store.dialect
+        version = None
         try:
             check_key(key)
             if stored_key(dialect, key) != key:

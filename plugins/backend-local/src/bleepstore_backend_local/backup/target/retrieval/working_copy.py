@@ -26,8 +26,11 @@ from bleepstore_backend_local.backup.target.points import Point
 class WorkingCopy:
     def __init__(self, files: TargetFiles, folder: Path) -> None:
         """Raises OSError."""
-        self.database, self._replaced = folder / DATABASE, folder / "replaced-pages"
-        self._files, self._base, self._base_size = files, "", 0
+        self.database = folder / DATABASE
+        self._replaced = folder / "replaced-pages"
+        self._files = files
+        self._base = ""
+        self._base_size = 0
         self._faults: dict[str, BlobMissing | Damaged] = {}
         for file in (self.database, self._replaced):
             file.touch(mode=0o600)

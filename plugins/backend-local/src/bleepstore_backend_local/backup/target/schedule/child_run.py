@@ -43,7 +43,9 @@ async def run_child(
     commands: ChildCommands, services: Services, url: str, on_progress: Callable[[int], None]
 ) -> Ending:
     """A cancellation kills the child. That is safe at each step of a run."""
-    first, last, advanced = list[str](), deque[str](maxlen=MAX_LINES), monotonic()
+    first = list[str]()
+    last = deque[str](maxlen=MAX_LINES)
+    advanced = monotonic()
     try:
         async with commands.running(services, COMMAND, (url,)) as child:
             while child.code is None:

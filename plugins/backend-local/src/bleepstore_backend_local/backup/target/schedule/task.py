@@ -28,7 +28,8 @@ MAX_SLEEP = 5.0
 
 class BackupTask:
     def __init__(self, section: BackupSettings, started: int) -> None:
-        self._url, self._every = spelling_of(section.to), int(section.every)
+        self._url = spelling_of(section.to)
+        self._every = int(section.every)
         self._commands = ChildCommands()
         self._schedule = BackupSchedule(place=self._url, every=self._every, started=started, at=section.at)
         self._has_advised = False
@@ -97,14 +98,17 @@ class BackupTask:
 
     async def _back_up(self, services: Services, directory: Path, timing: Timing) -> None:
         services.report("backup", f"sends a backup to {self._url}")
-        began, pause, before = services.clock(), timing.pause, recorded_runs(directory)
+        began = services.clock()
+        pause = timing.pause
+        before = recorded_runs(directory)
         try:
             ending = await run_child(self._commands, services, self._url, self._note_progress)
             self._log_output(ending)
         finally:
             self._schedule.sent_bytes = 0
         own = (run for run in recorded_runs(directory) if run.every and run not in before)
-        run, now = self._last(services, own), services.clock()
+        run = self._last(services, own)
+        now = services.clock()
         if run is None and ending.failure:
             log.warning("the backup to %s has failed: %s", self._url, ending.failure)
             command = self._schedule.command

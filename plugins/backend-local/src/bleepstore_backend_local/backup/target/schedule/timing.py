@@ -7,8 +7,10 @@ from datetime import datetime, timedelta
 from bleepstore.backoff import Backoff
 from bleepstore.problems import BackupRun, BackupSchedule
 
-MINUTE, HOUR = 60_000, 3_600_000
-MIN_RETRY, MAX_RETRY = 10_000, 15 * MINUTE
+MINUTE = 60_000
+HOUR = 3_600_000
+MIN_RETRY = 10_000
+MAX_RETRY = 15 * MINUTE
 
 
 class Timing:
@@ -19,7 +21,9 @@ class Timing:
         self._retries = Backoff(min(every, MIN_RETRY), max(min(every, MAX_RETRY), MIN_RETRY // 2))
         self._saved: BackupRun | None = None
         """The last run, if it was complete and had the present settings."""
-        self.pause, self.due, self._delay = every, now, 0
+        self.pause = every
+        self.due = now
+        self._delay = 0
         if last is not None and last.outcome == "complete":
             self._wait_after(last, now)
 
@@ -64,7 +68,8 @@ class Timing:
             self._wait(min(run.finished, now), self.pause)
 
     def _wait(self, start: int, delay: int) -> None:
-        self.due, self._delay = start + delay, delay
+        self.due = start + delay
+        self._delay = delay
 
 
 def _time_after(start: int, at: str, every: int) -> int:

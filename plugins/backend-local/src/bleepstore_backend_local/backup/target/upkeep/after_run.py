@@ -59,7 +59,10 @@ class Upkeep:
 
     def __init__(self, source: Source, files: TargetFiles, record: LocalRecord, seconds: float) -> None:
         """``seconds``: for how long a check reads the blobs that are due. The next run reads the rest."""
-        self._source, self._files, self._record, self._seconds = source, files, record, seconds
+        self._source = source
+        self._files = files
+        self._record = record
+        self._seconds = seconds
         self.lines: list[str] = []
         """What was deleted, and other news."""
         self.resent: list[str] = []
@@ -67,9 +70,11 @@ class Upkeep:
         section = source.settings.sections.get("backup")
         share = section.daily_share() if isinstance(section, BackupSettings) else None
         if share is None:
-            self._share, limit = DEFAULT_SHARE, math.inf if folder_of(files.url) else DAILY_LIMIT
+            self._share = DEFAULT_SHARE
+            limit = math.inf if folder_of(files.url) else DAILY_LIMIT
         else:
-            self._share, limit = share, math.inf if share[0] else 0
+            self._share = share
+            limit = math.inf if share[0] else 0
         self._reads = CheckReads(files, record, _now(), limit)
 
     @property
@@ -192,9 +197,12 @@ class Upkeep:
         odd: Sequence[bytes] = (),
     ) -> bool:
         """Check the target, and prune it if the policy allows. Returns whether anything was deleted."""
-        record, now, reported = self._record, _now(), ReportedFiles(self._record.folder)
+        record = self._record
+        now = _now()
+        reported = ReportedFiles(self._record.folder)
         with blob_tables(record) as tables, self._reads.lifted(when=state.is_full):
-            shares, due = self._shares_since("checked", now), self._shares_since("queued", now)
+            shares = self._shares_since("checked", now)
+            due = self._shares_since("queued", now)
             if state.is_full and record.fact("proven_run") != point.run:
                 # No new point can replace this one, so all files are read before any is deleted.
                 shares = due = ENDINGS

@@ -50,8 +50,11 @@ class BlobCheck:
     """One check. It needs the table ``needed``, and leaves its findings in ``bad``. Raises TargetFailed."""
 
     def __init__(self, files: TargetFiles, tables: BlobTables, source: Source, reads: CheckReads) -> None:
-        self._files, self._tables, self._reads = files, tables, reads
-        self._store, self._database = source.storage, source.database
+        self._files = files
+        self._tables = tables
+        self._reads = reads
+        self._store = source.storage
+        self._database = source.database
         self.mended = 0
         """The number of files that were sent again, also by the run, and are intact now."""
         self.example = ""

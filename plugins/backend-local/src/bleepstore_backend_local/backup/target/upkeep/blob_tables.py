@@ -50,7 +50,8 @@ class BlobTables:
 
     def chosen(self) -> Iterator[list[bytes]]:
         """The names in the table ``chosen``, in pages."""
-        query, after = "SELECT name FROM chosen WHERE name > ? ORDER BY name LIMIT ?", b""
+        query = "SELECT name FROM chosen WHERE name > ? ORDER BY name LIMIT ?"
+        after = b""
         while names := [name for (name,) in self.run(query, after, PAGE)]:
             yield names
             after = names[-1]

@@ -150,7 +150,8 @@ def _note_at_store(
         command = f"`bleepstore backups check {shlex.quote(url)} --number {number}`"
         text = f"Backup {number} has {counted(len([*findings.lines()]), 'fault')}, which {command} lists."
         text = " ".join([options.complete(text)] * bool(findings) + of_target)
-        now, summary = time.time_ns() // 1_000_000, f"read all files of backup {number}"
+        now = time.time_ns() // 1_000_000
+        summary = f"read all files of backup {number}"
         record_check(directory, url, now, text, summary=summary, ends_resent=confirms)
     except OSError as error:
         yield f"{error.filename or directory}: {error.strerror}, so this check is not recorded."

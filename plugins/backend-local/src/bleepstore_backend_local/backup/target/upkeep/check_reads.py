@@ -26,7 +26,9 @@ class CheckReads:
 
     def __init__(self, files: TargetFiles, record: LocalRecord, now: int, limit: float) -> None:
         """``limit``: bytes a day, which may be infinite."""
-        self._files, self._record, self._day = files, record, now // DAY
+        self._files = files
+        self._record = record
+        self._day = now // DAY
         self.is_limited = files.reads_in_steps = limit < math.inf
         noted = json.loads(str(record.fact("reads") or "{}"))
         counts: list[int] = noted["bytes"] if noted.get("day") == self._day else [0, 0]
@@ -37,7 +39,9 @@ class CheckReads:
         self.proven: set[str] = set(noted.get("proven", ()))
         """The points and bases that were read to their end."""
         # Blobs are sure of a tenth. The rest is for the runs of the day, which each read a description.
-        self._for_blobs, self._usable, self._reserve = limit * 0.1, limit * 0.75, 0
+        self._for_blobs = limit * 0.1
+        self._usable = limit * 0.75
+        self._reserve = 0
 
     @property
     def used(self) -> int:
@@ -49,7 +53,8 @@ class CheckReads:
         """Set no limit for a block."""
         before = self.is_limited, self._usable
         if when:
-            self.is_limited, self._usable = False, math.inf
+            self.is_limited = False
+            self._usable = math.inf
         try:
             yield
         finally:
@@ -122,7 +127,8 @@ class CheckReads:
 
     async def _read(self, name: str, block: int, may_continue: Callable[[], bool]) -> str | None:
         """Returns ``None`` if it has paused."""
-        at, pieces = block * BLOCK, self._files.read_from(name, block) if block else self._files.read(name)
+        at = block * BLOCK
+        pieces = self._files.read_from(name, block) if block else self._files.read(name)
         try:
             async with contextlib.aclosing(pieces):
                 async for piece in pieces:

@@ -31,7 +31,8 @@ def shares_since(checked: int | None, now: int, share: tuple[int, int]) -> list[
 
     The date chooses them, so nodes need not agree on a position.
     """
-    today, count = now // DAY, len(ENDINGS)
+    today = now // DAY
+    count = len(ENDINGS)
     last = today - 1 if checked is None or checked // DAY > today else checked // DAY
     first, end = (day * count * share[0] // share[1] for day in (last, today))
     return [at % count for at in range(first, min(end, first + count))]
@@ -49,7 +50,10 @@ class DailyCheck:
     def __init__(
         self, files: TargetFiles, tables: BlobTables, source: Source, reads: CheckReads, listing: Listing
     ) -> None:
-        self._files, self._tables, self._reads, self._listing = files, tables, reads, listing
+        self._files = files
+        self._tables = tables
+        self._reads = reads
+        self._listing = listing
         self._sizes = listing.sizes
         self.blobs = BlobCheck(files, tables, source, reads)
         self.points: Sequence[Point] = ()
@@ -66,9 +70,11 @@ class DailyCheck:
 
         ``seconds``: for how long it reads the blobs that are due.
         """
-        reads, before = self._reads, self._reads.used
+        reads = self._reads
+        before = self._reads.used
         self.points, unreadable = await Catalog.of(self._files, self._listing.points)
-        points, self._unreadable = self.points, unreadable.keys()
+        points = self.points
+        self._unreadable = unreadable.keys()
         self.broken = {point_file(number): str(unreadable[number]) for number in sorted(unreadable)}
         self.broken |= await collect_needed(self._files, self._tables, points)
         reads.reserve(2 * (reads.used - before))  # the pruning reads them again, perhaps in a later check
@@ -87,7 +93,9 @@ class DailyCheck:
             self.incomplete = await points_with(self._files, points, bad)
 
     async def _read_points_and_bases(self, shares: Collection[int], suspects: Collection[str]) -> None:
-        points, reads, count = self.points, self._reads, len(ENDINGS)
+        points = self.points
+        reads = self._reads
+        count = len(ENDINGS)
         odd = {*suspects, *(point.base_file for point in points if self._listing.fault_of_base(point))}
         for name in odd.intersection(self._files_of(points)):
             if fault := await reads.read_now(name, self._sizes[name]):
@@ -121,7 +129,8 @@ class DailyCheck:
         A point that takes the place of others of its day is read whole, so ``broken`` may grow.
         """
         old = expired(self.points, self.incomplete)
-        numbers, days = {point.number for point in old}, set(map(day_of, old))
+        numbers = {point.number for point in old}
+        days = set(map(day_of, old))
         kept = [point for point in self.points if point.number not in numbers]
         if old:
             self.broken |= await collect_needed(self._files, self._tables, kept)
@@ -137,7 +146,8 @@ class DailyCheck:
 
     def findings(self, lost: Collection[int]) -> list[str]:
         """Sentences about what is not mended. ``lost``: the numbers of the points whose files are missing."""
-        url, sentences = shlex.quote(self._files.url), []
+        url = shlex.quote(self._files.url)
+        sentences = []
         if faults := [*self.broken.values(), *(f"{point_file(n)} is missing" for n in sorted(lost))]:
             hit = [one.number for one in self.points if self.broken.keys() & {one.file, one.base_file}]
             numbers = [*as_ranges([*hit, *self._unreadable]), *as_ranges(lost)][:MAX_NAMED]

@@ -65,7 +65,8 @@ def _periods(points: Sequence[Point]) -> list[list[Point]]:
 
 def _later_days(points: Sequence[Point]) -> dict[int, int]:
     """Map the number of each point to the number of other days on which later points were made."""
-    days, counts = set[int](), {}
+    days = set[int]()
+    counts = {}
     for point in reversed(points):
         days.add(day_of(point))
         counts[point.number] = len(days) - 1

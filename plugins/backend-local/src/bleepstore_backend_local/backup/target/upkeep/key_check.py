@@ -46,7 +46,8 @@ class KeyFindings(NamedTuple):
 
 async def check_keys(point: Point, database: Path, blobs: StorageBackend, settings: Settings) -> KeyFindings:
     """It writes the key of the users into the folder of ``database``. Raises OSError, sqlite3.Error."""
-    found, users = KeyFindings([], []), database.with_name("users.key")
+    found = KeyFindings([], [])
+    users = database.with_name("users.key")
     write_file(users, saved_secret(point, KEY_FILE))
     if source_keys(database):
         own = settings.auth.key_file or Path(point.needed_files.get(KEY_FILE, users))
@@ -83,5 +84,6 @@ async def check_keys(point: Point, database: Path, blobs: StorageBackend, settin
 
 
 async def _unwraps(settings: EncryptionSettings, rows: Sequence[KeyRow]) -> bool:
-    provider, keys = LocalProvider(settings), (row.key for row in rows)
+    provider = LocalProvider(settings)
+    keys = (row.key for row in rows)
     return all([await provider.is_intact(key.provider_key, key.wrapped, context_of(key)) for key in keys])

@@ -35,7 +35,8 @@ class KnownFiles:
 
     async def compare(self, files: TargetFiles, listing: Listing) -> None:
         """Note the present files."""
-        sizes, numbers = listing.sizes, _numbers(self._sizes)
+        sizes = listing.sizes
+        numbers = _numbers(self._sizes)
         gone = numbers - listing.points.keys()
         self.suspects |= {point_file(n) for n in [*listing.points][:-1] if n not in numbers}
         if gone and await self._has_other_writer(files, [n for n in listing.points if n > max(numbers)]):
@@ -45,7 +46,8 @@ class KnownFiles:
         self.suspects |= {name for name, size in self._sizes.items() if sizes.get(name) != size}
         self.suspects |= self.broken.keys() & sizes.keys() - self._sizes.keys()
         self.suspects |= {point_file(number) for number in self.lost - lost}
-        self._sizes, self.lost = sizes, lost
+        self._sizes = sizes
+        self.lost = lost
         self.judged = {file: bool(belongs) for file, belongs in listing.judged.items()}
         self._save()
 
@@ -53,7 +55,8 @@ class KnownFiles:
         return not all(self._record.has_written(one.run) for one in (await Catalog.of(files, new)).points)
 
     def note_check(self, broken: Mapping[str, str]) -> None:
-        self.broken, self.suspects = dict(broken), set()
+        self.broken = dict(broken)
+        self.suspects = set()
         self._save()
 
     def forget(self, names: Iterable[str]) -> None:
@@ -91,7 +94,8 @@ async def lost_points(
     """The points that a record knows and the target lacks. Those before the newest may have expired."""
     if (await owner_of(files)).get("target") not in (None, facts.get("target")):
         return []
-    noted, newest = json.loads(str(facts.get("known_files") or "{}")), max(listing.points, default=0)
+    noted = json.loads(str(facts.get("known_files") or "{}"))
+    newest = max(listing.points, default=0)
     known = {*_numbers(noted.get("sizes", ())), int(facts.get("last_number") or 0)}
     missing = {*(number for number in known if number > newest), *noted.get("lost", ())} - {
         0,

@@ -56,8 +56,12 @@ class PointCheck:
 
     def __init__(self, files: TargetFiles, point: Point, folder: Path) -> None:
         """``folder``: an empty one for the database."""
-        self._files, self._point, self._folder, self._database = files, point, folder, folder / DATABASE
-        self._findings, self._faults = Findings(), dict[str, str]()
+        self._files = files
+        self._point = point
+        self._folder = folder
+        self._database = folder / DATABASE
+        self._findings = Findings()
+        self._faults = dict[str, str]()
         self._blobs = self._bytes = self._all_bytes = 0
 
     @property
@@ -70,7 +74,8 @@ class PointCheck:
         return f"{format_bar(self._bytes, self._all_bytes)} {self.read} of {format_bytes(self._all_bytes)}"
 
     async def run(self, settings: Settings) -> Findings:
-        findings, scan = self._findings, Scan(self._database)
+        findings = self._findings
+        scan = Scan(self._database)
         await self._check_database()
         if findings:
             findings.is_fatal = True
@@ -95,7 +100,8 @@ class PointCheck:
         return findings
 
     async def _check_database(self) -> None:
-        point, findings = self._point, self._findings
+        point = self._point
+        findings = self._findings
         try:
             await rebuild(self._files, point, self._database)
         except FILE_FAULTS as fault:
@@ -139,7 +145,8 @@ class PointCheck:
                 await self._read_blobs([Blob(name=name, size=size) for name, size in batch])
 
     async def _read_blobs(self, blobs: Sequence[Blob]) -> None:
-        saved, unsent = SavedBlobs(self._files), set(self._point.damaged)
+        saved = SavedBlobs(self._files)
+        unsent = set(self._point.damaged)
 
         async def read(blob: Blob) -> None:
             left = blob.size

@@ -19,7 +19,9 @@ class Pruning:
     """It stops when another node or copy has made a point, which may name any file. Raises TargetFailed."""
 
     def __init__(self, files: TargetFiles, known: KnownFiles, listing: Listing) -> None:
-        self._files, self._known, self._listing = files, known, listing
+        self._files = files
+        self._known = known
+        self._listing = listing
         self.points = self.files = self.bytes = 0
         """What was deleted."""
 
@@ -32,7 +34,8 @@ class Pruning:
         self, tables: BlobTables, expired: Sequence[Point], kept: Sequence[Point], before: int
     ) -> None:
         """``tables`` has the blobs that ``kept`` needs. Files of the time ``before`` and later stay."""
-        listing, used = self._listing, {point.base_file for point in kept}
+        listing = self._listing
+        used = {point.base_file for point in kept}
         bases = [one for one in listing.bases.values() if one.name not in used and one.modified < before]
         self._known.forget([*(point.file for point in expired), *(base.name for base in bases)])
         for point in expired:

@@ -26,7 +26,8 @@ async def odd_blobs(files: TargetFiles, record: LocalRecord, new: Mapping[bytes,
 
     The sample has the oldest blobs, the next ones of all, and ``new``: stored sizes by name.
     """
-    oldest, after = record.fact("oldest_blobs"), record.fact("sampled") or b""
+    oldest = record.fact("oldest_blobs")
+    after = record.fact("sampled") or b""
     names = [name for (name,) in record.database.execute(_NEXT, (after, SAMPLE))]
     record.note(sampled=names[-1] if len(names) == SAMPLE else None)
     names += [name for (name,) in record.database.execute(_NEXT, (b"", SAMPLE - len(names)))]

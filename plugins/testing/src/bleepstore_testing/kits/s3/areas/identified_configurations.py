@@ -58,7 +58,8 @@ def kind(request):
 
 
 def test_configuration_is_stored_listed_replaced_and_deleted(s3, bucket, kind):
-    one, two = minimal(kind, bucket), minimal(kind, bucket)
+    one = minimal(kind, bucket)
+    two = minimal(kind, bucket)
     for id in ("two", "one"):
         put(s3, kind, bucket, id, one)
     assert read(s3, kind, bucket, "one") == {"Id": "one", **one}

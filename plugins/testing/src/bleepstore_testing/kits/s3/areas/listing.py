@@ -60,7 +60,8 @@ def test_an_entry_has_etag_size_class_and_time(s3, listing, fill):
     assert entry["ETag"] == f'"{hashlib.md5(b"k").hexdigest()}"'
     assert (entry["Size"], entry["StorageClass"]) == (1, "STANDARD")
     # A header has whole seconds, a listing may have more.
-    listed, headed = entry["LastModified"], s3.head_object(Bucket=bucket, Key="k")["LastModified"]
+    listed = entry["LastModified"]
+    headed = s3.head_object(Bucket=bucket, Key="k")["LastModified"]
     assert listed.replace(microsecond=0) == headed
 
 

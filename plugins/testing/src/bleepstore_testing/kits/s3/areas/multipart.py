@@ -295,7 +295,8 @@ def test_a_transfer_manager_uploads_and_downloads_in_parts(s3, bucket):
 
 
 def test_of_two_uploads_of_a_key_the_later_completion_wins(s3, bucket):
-    one, two = Upload(s3, bucket), Upload(s3, bucket)
+    one = Upload(s3, bucket)
+    two = Upload(s3, bucket)
     one.part(1, b"one")
     two.part(1, b"two")
     two.complete()
@@ -306,7 +307,8 @@ def test_of_two_uploads_of_a_key_the_later_completion_wins(s3, bucket):
 def test_completions_at_once_answer_one_result(s3, bucket, upload, block):
     upload.part(1, block)
     upload.part(2, SMALL)
-    etags, gate = [], threading.Barrier(4)
+    etags = []
+    gate = threading.Barrier(4)
 
     def complete(_):
         gate.wait()

@@ -9,7 +9,8 @@ import pytest
 from bleepstore_testing.kits.s3.expectations import refused
 
 ARN = "arn:aws:sqs:us-east-1:000000000000:no-such-queue"
-CREATED, PUT = "s3:ObjectCreated:*", "s3:ObjectCreated:Put"
+CREATED = "s3:ObjectCreated:*"
+PUT = "s3:ObjectCreated:Put"
 
 
 def queue(*events, arn=ARN, name=None, **filters):

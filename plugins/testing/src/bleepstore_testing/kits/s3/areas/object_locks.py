@@ -146,7 +146,8 @@ def test_locked_object_is_overwritten_and_deleted_by_new_versions(s3, locked):
 
 def test_removing_a_locked_version_is_denied(s3, locked):
     """Wire trap 100: in DeleteObjects, only this key fails."""
-    version, free = put(s3, locked, **governed()), put(s3, locked, key="free")
+    version = put(s3, locked, **governed())
+    free = put(s3, locked, key="free")
     with refused("AccessDenied", 403) as reply:
         s3.delete_object(Bucket=locked, Key="k", VersionId=version)
     assert reply["Error"]["Message"] == PROTECTED
@@ -253,7 +254,8 @@ def test_legal_hold_has_no_bypass_and_no_end(s3, locked):
 
 # --- headers ----------------------------------------------------------------------------------------
 
-MODE, UNTIL = "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date"
+MODE = "x-amz-object-lock-mode"
+UNTIL = "x-amz-object-lock-retain-until-date"
 
 
 @pytest.mark.parametrize(

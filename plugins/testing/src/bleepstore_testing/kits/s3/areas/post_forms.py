@@ -15,7 +15,8 @@ BOUNDARY = "e2eformboundary"
 
 
 def multipart(fields, file=b"content", filename="a.txt", late=()):
-    lead, out = f"--{BOUNDARY}\r\n".encode(), []
+    lead = f"--{BOUNDARY}\r\n".encode()
+    out = []
     for name, value in fields.items():
         out.append(lead + f'Content-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'.encode())
     if file is not None:
@@ -190,7 +191,8 @@ def test_a_post_to_a_bucket_that_is_no_form_is_refused(endpoint, bucket):
 
 
 def test_unsigned_form_needs_a_publicly_writable_bucket(s3, endpoint, make_acl_bucket):
-    closed, opened = make_acl_bucket(), make_acl_bucket()
+    closed = make_acl_bucket()
+    opened = make_acl_bucket()
     allow_on_objects(s3, opened, "s3:PutObject")
     assert post(f"{endpoint}/{closed}", {"key": "k"}).code == "AccessDenied"
     assert post(f"{endpoint}/{opened}", {"key": "k"}).status == 204

@@ -66,7 +66,8 @@ def test_any_range_of_an_empty_object_is_not_satisfiable(s3, bucket):
 def test_a_range_of_a_large_object_crosses_blocks(s3, bucket):
     body = os.urandom(9 * MIB)
     s3.put_object(Bucket=bucket, Key="k", Body=body)
-    start, end = MIB - 7, 6 * MIB + 11
+    start = MIB - 7
+    end = 6 * MIB + 11
     assert (
         body_of(s3.get_object(Bucket=bucket, Key="k", Range=f"bytes={start}-{end}")) == body[start : end + 1]
     )

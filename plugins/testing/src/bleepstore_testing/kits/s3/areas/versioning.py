@@ -264,7 +264,8 @@ def test_a_script_that_deletes_page_by_page_leaves_nothing(s3, versioned):
     set_versioning(s3, versioned, "Suspended")
     put(s3, versioned, b"null")
     s3.delete_object(Bucket=versioned, Key="gone")
-    marker, deleted = {}, 0
+    marker = {}
+    deleted = 0
     while True:
         page = s3.list_object_versions(Bucket=versioned, MaxKeys=2, **marker)
         for entry in page.get("Versions", []) + page.get("DeleteMarkers", []):
@@ -288,7 +289,8 @@ def test_pages_of_versions_with_a_delimiter_lead_to_each_other(s3, versioned):
     """Wire trap 87"""
     for key in ("a/1", "a/2", "b", "c/", "c/1", "d"):
         put(s3, versioned, b"1", b"2", key=key)
-    found, prefixes = [], []
+    found = []
+    prefixes = []
     for page in pages_of(s3, "list_object_versions", 1, Bucket=versioned, Delimiter="/"):
         found += [version["Key"] for version in page.get("Versions", [])]
         prefixes += [prefix["Prefix"] for prefix in page.get("CommonPrefixes", [])]

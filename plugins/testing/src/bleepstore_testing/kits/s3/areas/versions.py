@@ -26,7 +26,8 @@ def test_every_key_is_listed_once_as_the_latest_null_version(s3, bucket):
 def test_versions_are_listed_in_pages_with_prefix_and_delimiter(s3, bucket):
     for key in ("a", "d/1", "d/2", "e", "f"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"")
-    found, prefixes = [], []
+    found = []
+    prefixes = []
     for page in pages_of(s3, "list_object_versions", 2, Bucket=bucket, Delimiter="/"):
         found += [v["Key"] for v in page.get("Versions", [])]
         prefixes += [p["Prefix"] for p in page.get("CommonPrefixes", [])]
