@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.app import discovery
-from bleepstore.cli import common_words, main
+from bleepstore.cli import command_hints, main
 from bleepstore.cli.action_aliases import OTHER_NAMES, PAIRS
 from bleepstore.cli.missing_commands import is_slip
 
@@ -175,7 +175,7 @@ def test_hint_says_that_its_command_is_not_installed(run, monkeypatch, word):
 
 
 def test_hints_name_existing_commands_and_options_for_words_that_are_free(program):
-    for command, table in {"": common_words._COMMANDS, **common_words._ACTIONS}.items():
+    for command, table in {"": command_hints._COMMANDS, **command_hints._ACTIONS}.items():
         group = program.subcommands.get(command, program)
         words = " ".join(table).split()
         assert len(words) == len({*words})

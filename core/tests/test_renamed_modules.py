@@ -18,6 +18,13 @@ def test_import_by_old_name_gives_the_renamed_module(old, new):
     assert importlib.import_module(new).__spec__.name in (new, source_module(new))
 
 
+def test_old_name_of_a_module_has_the_old_names_of_its_members():
+    from bleepstore.sqlite.ddl.checksum_tables import row_checksum
+    from bleepstore.sqlite.ddl.seal_tables import seal
+
+    assert seal is row_checksum
+
+
 def test_import_of_unknown_module_still_fails():
     with pytest.raises(ModuleNotFoundError, match=r"bleepstore\.sqlite\.never_existed"):
         importlib.import_module("bleepstore.sqlite.never_existed")

@@ -30,7 +30,7 @@ TWO_PLACES = {
 }
 LINUX_OR_MACOS = {
     "bleepstore/cli/server_child.py",
-    "bleepstore/http/unread.py",
+    "bleepstore/http/unread_replies.py",
     "bleepstore/interprocess/shared_memory.py",
     "bleepstore/server/supervisor.py",
     "bleepstore/sqlite/scan.py",

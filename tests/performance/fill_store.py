@@ -21,7 +21,7 @@ from contextlib import closing
 from pathlib import Path
 
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 from keyspace import SHAPES, Shape
 
@@ -41,7 +41,7 @@ def fill(database: Path, bucket: str, shape: str, count: int, *, is_random: bool
         (last,) = db.execute("SELECT seq FROM state").fetchone()
         db.execute("BEGIN")
         copy_rows(db, bucket_id, SHAPES[shape], count, last, is_random=is_random)
-        sealed = SEALED["current"]
+        sealed = CHECKSUMMED["current"]
         db.execute(
             f"INSERT INTO current_seals ({sealed.keys}, seal) SELECT {sealed.keys}, seal({sealed.columns}) "
             "FROM current WHERE bucket_id = ? AND seq > ?",
@@ -58,7 +58,7 @@ def copy_rows(
     db: sqlite3.Connection, bucket_id: int, shape: Shape, count: int, last: int, *, is_random: bool
 ) -> None:
     """Copy the only object of the bucket. ``last`` is the sequence number of the store."""
-    same = [name for name in SEALED["current"].columns.split(", ") if name not in OWN_COLUMNS]
+    same = [name for name in CHECKSUMMED["current"].columns.split(", ") if name not in OWN_COLUMNS]
     quoted = ", ".join(f"quote({name})" for name in same)
     etag, data, *literals = db.execute(
         f"SELECT etag, data, {quoted} FROM current LEFT JOIN inline USING (blob) WHERE bucket_id = ?",

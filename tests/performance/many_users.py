@@ -38,7 +38,7 @@ from typing import Any
 import yaml
 from bleepstore.auth.users.iam_records import KeyRecord, UserRecord, key_document
 from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.schema import connect
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
@@ -78,7 +78,7 @@ def add_users(data: Path, count: int) -> list[Signer]:
         documents += [(user.document(name), user.dump()), (key_document(access_key), name.encode())]
         signers.append(Signer(access_key, secret.reveal()))
     with contextlib.closing(connect(data / "metadata.db", read_only=False)) as database, database:
-        keep_seals(database)
+        maintain_checksums(database)
         database.execute("BEGIN")
         database.executemany("INSERT INTO iam (name, seq, body) VALUES (?, 1, ?)", documents)
     return signers

@@ -28,7 +28,7 @@ from bleepstore.testing.metadata import Store
 from bleepstore.testing.storage import STORE
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
-from bleepstore_metadata_raft.files.own_room import OwnRoom
+from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -87,7 +87,7 @@ async def measure(folder: Path, rows: int) -> dict[str, float]:
     disk = LocalBackend(folder / "objects", durable=False, token="new")
     await disk.start(STORE, fresh=True)
     peers = PeersWithAllFiles(Membership.from_peers("new", ["second", "third"]), b"secret", None)
-    node = EmptyNode(disk, peers, CopyNotes(folder / "copies"), OwnRoom(disk, None), replicas=2, sync=2)
+    node = EmptyNode(disk, peers, CopyNotes(folder / "copies"), FreeSpace(disk, None), replicas=2, sync=2)
     scans = count_scans(store.engine)
     repair = Repair(node, store.engine)
     began = time.process_time()

@@ -33,7 +33,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2]))
 
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.secret import Secret
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from fill_store import fill
 from inventory import SHAPE, at, client, latencies
 from keyspace import SHAPES
@@ -118,7 +118,7 @@ def main() -> int:
             database = Path(folder, "data", "metadata.db")
             fill(database, "lake", SHAPE, options.keys)
             with closing(sqlite3.connect(database)) as db, db:  # later keys are newer, as keys with dates are
-                keep_seals(db)
+                maintain_checksums(db)
                 db.execute("UPDATE current SET modified = modified + seq")
             result = measure(server.start(), options.keys, options.seconds, options.searches)
         finally:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.sqlite.apply.usage_counters import has_damaged_counters
-from bleepstore.sqlite.checksums.seals import sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 
 from tests.support.commands import run
@@ -29,6 +29,6 @@ def test_filled_store_is_sealed_counted_and_intact(tmp_path):
         words = (database, bucket, "flat", "20", *["--random"] * (bucket == "random"))
         subprocess.run([sys.executable, Path(__file__).with_name("fill_store.py"), *words], check=True)
     with closing(connect(database, read_only=True)) as db:
-        assert [*sealed_tables(db)] == [*SEALED]
+        assert [*checksummed_tables(db)] == [*CHECKSUMMED]
         assert not has_damaged_counters(db)
     assert "40 inline objects (0.0 MiB): clean" in run("scrub", database.parent)

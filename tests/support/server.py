@@ -241,7 +241,7 @@ class ServerProcess:
 
     def check_rows(self) -> None:
         """Fail if a row of its database differs from its checksum, or if a request has met such a row."""
-        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+        from bleepstore.sqlite.checksums.verification import find_damaged_rows
         from bleepstore.sqlite.schema import connect
 
         with closing(connect(self.data / "metadata.db", read_only=True)) as database:

@@ -21,7 +21,7 @@ from bleepstore.settings import (
     Settings,
     UserSettings,
 )
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.engine import SqliteEngine
 
 pytestmark = pytest.mark.anyio
@@ -133,7 +133,7 @@ async def test_start_leaves_the_feature_level_until_a_quota_is_configured(
 
     await level_after_start()
     connection = sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)
-    keep_seals(connection)
+    maintain_checksums(connection)
     connection.execute("UPDATE state SET feature_level = 1")
     connection.execute("DELETE FROM buckets")
     connection.close()

@@ -11,7 +11,7 @@ from bleepstore.auth.signatures.sigv4 import SignatureV4
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.auth.users.session_tokens import Claims, Credentials, issue, sealing_key
+from bleepstore.auth.users.session_tokens import Claims, Credentials, issue, token_key
 from bleepstore.errors import S3Error
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, ServerSettings
@@ -25,7 +25,7 @@ ALICE = UserKey(User(name="alice", id="1", arn="arn:alice"), Secret("alice-secre
 
 
 def session(parent: str = "second", secret: str = "second-secret", store: str = STORE) -> Credentials:
-    key = sealing_key(Secret(secret), store, 0)
+    key = token_key(Secret(secret), store, 0)
     return issue(key, store, parent, END, Claims(NOW, "job", "assumed-role/r/job", POLICY))
 
 
@@ -143,7 +143,7 @@ async def test_url_of_botocore_with_a_token_is_verified_in_one_step(
 
 def self_made(claims: Claims) -> Credentials:
     """A token from a user who knows the id of the store."""
-    return issue(sealing_key(ALICE.secret, STORE, ALICE.seq), STORE, "alice", END + 10**9, claims)
+    return issue(token_key(ALICE.secret, STORE, ALICE.seq), STORE, "alice", END + 10**9, claims)
 
 
 async def test_token_with_a_later_expiry_ends_with_its_parent(verdict: Any) -> None:

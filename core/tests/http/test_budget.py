@@ -9,8 +9,8 @@ import pytest
 from bleepstore.access import ANONYMOUS, Account, Authentication, Identity
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body, Exchange, Reply
-from bleepstore.http import budget
-from bleepstore.http.budget import MAX_DOCUMENTS, SMALL_PIECE, UNSIGNED_SHARE, BodyBudget
+from bleepstore.http import body_budget
+from bleepstore.http.body_budget import MAX_DOCUMENTS, SMALL_PIECE, UNSIGNED_SHARE, BodyBudget
 from bleepstore.http.request_body import RequestBody
 from bleepstore.settings import LimitSettings, ServerSettings, Settings
 
@@ -110,7 +110,7 @@ async def test_objects_beyond_the_budget_come_in_small_pieces(serve: Any, monkey
         sizes.extend([len(piece) async for piece in x.body])
         return Reply(body=x.body.md5.encode())
 
-    monkeypatch.setattr(budget, "MAX_PIECES", 0)
+    monkeypatch.setattr(body_budget, "MAX_PIECES", 0)
     async with serve(store) as wire, asyncio.timeout(60):
         reply = await wire.send(PUT, OBJECT)
     assert reply.endswith(hashlib.md5(OBJECT).hexdigest().encode())

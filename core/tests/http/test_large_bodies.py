@@ -16,7 +16,7 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.connection_limit import Timeouts
 from bleepstore.http.cycle import MAX_DISCARDED
 from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
+from bleepstore.http.receive_buffer import MIN_IN_PLACE, Receiver
 from bleepstore.storage.piece_memory import PieceMemory
 
 from tests.support.certificates import Authority

@@ -1,7 +1,7 @@
 """The size of the pieces that a backend hashes depends on the other uploads of the process."""
 
 import pytest
-from bleepstore.http.budget import BodyBudget
+from bleepstore.http.body_budget import BodyBudget
 from bleepstore.http.request_body import RequestBody
 
 pytestmark = pytest.mark.anyio

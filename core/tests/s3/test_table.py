@@ -102,7 +102,7 @@ def test_no_handler_asks_the_authorizers_itself():
     patterns = [(core, "s3/**/*.py")]
     patterns += [
         (features, pattern)
-        for pattern in ("*/operations.py", "*/*checks.py", "shared/author_rights.py", "websites/*.py")
+        for pattern in ("*/operations.py", "*/*checks.py", "shared/author_permissions.py", "websites/*.py")
     ]
     assert all(any(folder.glob(pattern)) for folder, pattern in patterns)
     asking = {
@@ -113,7 +113,7 @@ def test_no_handler_asks_the_authorizers_itself():
     }
     assert asking == {
         "s3/authorization.py",
-        "shared/author_rights.py",  # rights that authors need in addition to those of the row
+        "shared/author_permissions.py",  # rights that authors need in addition to those of the row
         "s3/bucket/resource_tags.py",  # chooses one of two permissions, which is then checked as usual
         "s3/listeners/visible_events.py",  # hides events from a listener that the row has allowed
     }

@@ -14,7 +14,7 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents

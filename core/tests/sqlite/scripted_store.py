@@ -14,7 +14,7 @@ from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, D
 from bleepstore.metadata.object_annotations import Annotation, PurgeAnnotations, PutAnnotation
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 
 OWNER = "owner"
 PROPERTIES = ObjectProperties(owner=OWNER)
@@ -28,7 +28,7 @@ LARGE = 5000
 
 _COLUMNS = "bucket_id, key, seq, version, etag, size, blob, token, segments, tags"
 _VERSIONS = f"(SELECT {_COLUMNS} FROM current UNION ALL SELECT {_COLUMNS} FROM history)"
-_CHECKSUMS = " UNION ALL ".join(f"SELECT seal FROM {table}_seals" for table in SEALED)
+_CHECKSUMS = " UNION ALL ".join(f"SELECT seal FROM {table}_seals" for table in CHECKSUMMED)
 _OF_VERSION = "(bucket_id, key, seq) = (?, ?, ?)"
 _REFERENCES = f"""SELECT blob FROM {_VERSIONS} WHERE blob NOT NULL AND token IS NULL
     UNION ALL SELECT blob FROM segments WHERE token IS NULL UNION ALL SELECT blob FROM annotations"""

@@ -18,8 +18,8 @@ from bleepstore.metadata.codec import decode, encode
 from bleepstore.sqlite.apply.machine import APPLY
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.backfill import FillChecksums
+from bleepstore.sqlite.checksums.verification import find_damaged_rows
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, dump_attributes, usage_values
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, given, settings
@@ -195,7 +195,7 @@ def test_apply_reads_no_clock_and_no_random_number(
         replica = Replica(connection)
         replica.run(script)
         assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
-    assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink, FillSeals}
+    assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink, FillChecksums}
     aggregates = {"sum", "max", "min", "count", "total"}
     functions -= {"seal", "changes", "rtrim", "char"}  # for the checksums of rows
     assert functions <= aggregates | {"coalesce", "iif", "json_extract", "json_valid", "length", "glob"}

@@ -11,7 +11,7 @@ from bleepstore.metadata.job_records import TASK_PREFIX
 from bleepstore.metadata.object_annotations import DeleteAnnotation, PurgeAnnotations
 from bleepstore.metadata.replication import DATA, Replica
 from bleepstore.metadata.replication_commands import QueueVersions, RecordTarget, WalkExisting
-from bleepstore.sqlite.checksums.seals import delete_all
+from bleepstore.sqlite.checksums.row_checksums import delete_all
 from bleepstore.sqlite.integrity import is_damage
 
 from core.tests.sqlite.filled_store import DAMAGES, JOB, filled_store

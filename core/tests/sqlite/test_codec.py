@@ -16,7 +16,7 @@ from bleepstore import metadata
 from bleepstore.metadata import (
     ObjectProperties,
     _file_commands,
-    _inline_mending,
+    _inline_repair,
     bucket_copies,
     codec,
     commands,
@@ -42,7 +42,7 @@ from bleepstore.metadata.commands import (
     DeleteObject,
 )
 from bleepstore.sqlite.apply.machine import APPLY
-from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.backfill import FillChecksums
 from bleepstore.sqlite.concurrency.packing import pack, unpack
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, example, given, settings
@@ -57,7 +57,7 @@ COMMANDS = [
     kind
     for module in (
         _file_commands,
-        _inline_mending,
+        _inline_repair,
         bucket_copies,
         commands,
         event_commands,
@@ -112,7 +112,7 @@ any_value = st.one_of([records_of(kind) for kind in (*COMMANDS, *RESULTS)])
 
 def test_every_command_can_be_encoded_and_applied() -> None:
     assert set(COMMANDS) <= set(_RECORDS.values())
-    assert {*COMMANDS, Shrink, FillSeals} == set(APPLY)
+    assert {*COMMANDS, Shrink, FillChecksums} == set(APPLY)
 
 
 @patient

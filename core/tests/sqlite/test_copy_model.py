@@ -26,7 +26,7 @@ from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.checksums.verification import find_damaged_rows
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, load_attributes, usage_values
 
 from core.tests.sqlite.copy_histories import MAKERS, OWNER, Commands

@@ -14,7 +14,7 @@ from bleepstore.metadata.commands import CountUsage, CreateBucket, PutBucketDocu
 from bleepstore.metadata.rehearsal_commands import AgeBucket
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.integrity import is_damage
 
 from core.tests.sqlite.conftest import Database
@@ -85,7 +85,7 @@ def result_of(state, command):
 
 
 def seals_of(db):
-    return {(table, *row) for table in SEALED for row in db.execute(f"SELECT * FROM {table}_seals")}
+    return {(table, *row) for table in CHECKSUMMED for row in db.execute(f"SELECT * FROM {table}_seals")}
 
 
 @pytest.mark.parametrize("hit", range(2, 9))

@@ -6,11 +6,11 @@
 import pytest
 from bleepstore.metadata import Reason
 from bleepstore.metadata import commands as c
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.bucket_copies import CopyRows
 from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 
 from core.tests.sqlite.filled_store import RULES, filled_store
 from core.tests.sqlite.scripted_store import LARGE, SIZE, ScriptedStore, Version
@@ -410,11 +410,11 @@ def test_only_replaced_versions_have_the_date_from_which_they_expire(scripted):
 
 def test_deletion_of_a_bucket_and_its_documents_leaves_the_rows_of_other_buckets():
     with filled_store().rolled_back() as store:
-        before = {table: store.rows(f"SELECT * FROM {table}") for table in SEALED}
+        before = {table: store.rows(f"SELECT * FROM {table}") for table in CHECKSUMMED}
         bucket = store.bucket("new", versioning=b"Enabled", policy=b"{}")
         store.configure(bucket, "replication", RULES)
         store.configure(bucket, "acl", b"[]")
         store.configure(bucket, "policy", None)
         store.delete_version(store.put(bucket, "key", inline=True, modified=1))
         store.apply(c.DeleteBucket, bucket=bucket)
-        assert {table: store.rows(f"SELECT * FROM {table}") for table in SEALED} == before
+        assert {table: store.rows(f"SELECT * FROM {table}") for table in CHECKSUMMED} == before

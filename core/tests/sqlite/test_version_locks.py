@@ -14,7 +14,7 @@ from bleepstore.metadata import job_commands as jobs
 from bleepstore.metadata import object_annotations as a
 from bleepstore.metadata import replication_commands as r
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
@@ -26,7 +26,7 @@ from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import key_versions, version_locks
 from bleepstore.sqlite.apply.machine import APPLY, State
-from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.backfill import FillChecksums
 from bleepstore.sqlite.shrinking import Shrink
 
 NewDatabase = Callable[[], sqlite3.Connection]
@@ -181,7 +181,7 @@ def check(connection: sqlite3.Connection, lock: Lock) -> None:
 
 @pytest.mark.ci
 @pytest.mark.parametrize("lock", LOCKS.values(), ids=LOCKS)
-@pytest.mark.parametrize("kind", sorted(set(APPLY) - {Shrink, FillSeals}, key=lambda kind: kind.__name__))
+@pytest.mark.parametrize("kind", sorted(set(APPLY) - {Shrink, FillChecksums}, key=lambda kind: kind.__name__))
 def test_no_command_removes_a_locked_version(
     new_database: NewDatabase, kind: type[Command], lock: Lock
 ) -> None:

@@ -12,7 +12,7 @@ import pytest
 from bleepstore.exchange import Services
 from bleepstore.objects.local import LocalObjects
 from bleepstore.settings import Settings
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.memory import MemoryBackend
 
@@ -124,7 +124,7 @@ def change(tmp_path):
 
     def change(statement, *, is_old=False):
         with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as database:
-            assert not is_old or keep_seals(database)
+            assert not is_old or maintain_checksums(database)
             assert database.execute(statement).rowcount
 
     return change

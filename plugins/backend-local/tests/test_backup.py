@@ -25,7 +25,7 @@ from bleepstore.metadata.commands import (
     SetQuota,
 )
 from bleepstore.settings import MetadataSettings, Settings, UpkeepSettings
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.copying import copy_database
 from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
@@ -398,7 +398,7 @@ async def test_backup_that_others_have_tampered_with_is_no_way_out_of_the_store(
 
     (restored / "metadata.db").unlink()
     with contextlib.closing(sqlite3.connect(tmp_path / "backup" / "metadata.db")) as database, database:
-        keep_seals(database)
+        maintain_checksums(database)
         database.execute("UPDATE current SET blob = '/etc/passwd' WHERE key = CAST('link' AS BLOB)")
     assert await restore() == 2
     assert "tampered with: it names the file /etc/passwd" in capsys.readouterr().err

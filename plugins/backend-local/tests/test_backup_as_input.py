@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore_backend_local.backup import backup as backup_module
 from bleepstore_backend_local.backup import notes
 
@@ -95,7 +95,7 @@ def plant(path, kind):
 
 def change(database, script):
     with contextlib.closing(sqlite3.connect(database)) as connection:
-        keep_seals(connection)  # a person who changes a row can also change its checksum
+        maintain_checksums(connection)  # a person who changes a row can also change its checksum
         connection.executescript(script)
 
 

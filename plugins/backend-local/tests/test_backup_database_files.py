@@ -6,10 +6,10 @@ from dataclasses import MISSING, fields, replace
 import pytest
 from bleepstore.storage import Damaged
 from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore_backend_local.backup.target import database_files
-from bleepstore_backend_local.backup.target.database_files import PAGE, PIECE, hashes_of, pieces_of, rebuild
-from bleepstore_backend_local.backup.target.files import TargetFiles, whole
-from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.targets import database_files
+from bleepstore_backend_local.backup.targets.database_files import PAGE, PIECE, hashes_of, pieces_of, rebuild
+from bleepstore_backend_local.backup.targets.files import TargetFiles, whole
+from bleepstore_backend_local.backup.targets.points import Point
 
 pytestmark = pytest.mark.anyio
 BASE = random.Random(0).randbytes(5 * PAGE)

@@ -5,11 +5,11 @@ from dataclasses import MISSING, fields
 import pytest
 from bleepstore.settings import Duration, Settings
 from bleepstore_backend_local.backup.settings import DAY, BackupSettings
-from bleepstore_backend_local.backup.target.points import Point
-from bleepstore_backend_local.backup.target.retention_time import keep_for
-from bleepstore_backend_local.backup.target.upkeep.catalog import as_ranges
-from bleepstore_backend_local.backup.target.upkeep.daily_check import shares_since
-from bleepstore_backend_local.backup.target.upkeep.expiry import expired
+from bleepstore_backend_local.backup.targets.points import Point
+from bleepstore_backend_local.backup.targets.retention_time import keep_for
+from bleepstore_backend_local.backup.targets.upkeep.catalog import as_ranges
+from bleepstore_backend_local.backup.targets.upkeep.daily_check import shares_since
+from bleepstore_backend_local.backup.targets.upkeep.expiry import expired
 
 HOUR, URL = DAY // 24, "s3://offsite/store"
 BLANK = {one.name: 0 for one in fields(Point) if one.default is one.default_factory is MISSING}

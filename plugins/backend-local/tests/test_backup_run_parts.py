@@ -11,12 +11,12 @@ from bleepstore.problems import BackupRun
 from bleepstore.storage import Blob
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backup.destination import Destination, check_mounted
-from bleepstore_backend_local.backup.target import sending
-from bleepstore_backend_local.backup.target.database_files import pack_base
-from bleepstore_backend_local.backup.target.files import TargetFiles
-from bleepstore_backend_local.backup.target.local_record import locked_record
-from bleepstore_backend_local.backup.target.work_files import with_work_files
-from bleepstore_backend_local.disks.database_room import kept_for_database
+from bleepstore_backend_local.backup.targets import sending
+from bleepstore_backend_local.backup.targets.database_files import pack_base
+from bleepstore_backend_local.backup.targets.files import TargetFiles
+from bleepstore_backend_local.backup.targets.local_record import locked_record
+from bleepstore_backend_local.backup.targets.work_files import with_work_files
+from bleepstore_backend_local.disks.database_space import kept_for_database
 
 pytestmark = pytest.mark.anyio
 

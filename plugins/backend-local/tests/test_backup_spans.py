@@ -5,8 +5,8 @@ import random
 import pytest
 from bleepstore.storage import Blob, Damaged
 from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore_backend_local.backup.target.files import TargetFiles, blob_file, whole
-from bleepstore_backend_local.backup.target.saved_blobs import FAR, SavedBlobs
+from bleepstore_backend_local.backup.targets.files import TargetFiles, blob_file, whole
+from bleepstore_backend_local.backup.targets.saved_blobs import FAR, SavedBlobs
 
 pytestmark = pytest.mark.anyio
 

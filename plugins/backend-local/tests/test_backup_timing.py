@@ -5,7 +5,7 @@ from datetime import datetime
 
 import pytest
 from bleepstore.problems import BackupRun, BackupSchedule
-from bleepstore_backend_local.backup.target.schedule.timing import HOUR, MINUTE, Timing
+from bleepstore_backend_local.backup.targets.schedule.timing import HOUR, MINUTE, Timing
 
 NOW = 1000 * HOUR
 

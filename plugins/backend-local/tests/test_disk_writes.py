@@ -18,9 +18,9 @@ from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
 from bleepstore_backend_local.blobs import direct_writes, mount_table, staging
 from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks import disk_file, free_space
-from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
-from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
+from bleepstore_backend_local.disks.database_space import kept_for_database, needed_by_database
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
+from bleepstore_backend_local.disks.disk_selection import choose_target, least_for_database
 from bleepstore_backend_local.disks.free_space import Usage
 
 from .conftest import new_name
@@ -127,7 +127,7 @@ def _status(path):
 
 @pytest.fixture
 async def disks(storage, root, monkeypatch):
-    monkeypatch.setattr("bleepstore_backend_local.disks.choosing.FIRST_ANSWER", 30)
+    monkeypatch.setattr("bleepstore_backend_local.disks.disk_selection.FIRST_ANSWER", 30)
     return Disks(root, monkeypatch)
 
 

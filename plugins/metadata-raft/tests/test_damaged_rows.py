@@ -11,10 +11,10 @@ import pytest
 from bleepstore.metadata import MetadataDamaged, MetadataFull
 from bleepstore.metadata import commands as c
 from bleepstore.problems import Problems
+from bleepstore.sqlite.checksums.backfill import FillChecksums
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seal_filling import FillSeals
-from bleepstore.sqlite.checksums.seals import sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage, record_hidden_damage
 from bleepstore.sqlite.schema import connect
@@ -82,14 +82,14 @@ def problems(store: Store) -> Any:
 def is_sealed(store: Store) -> bool:
     with closing(connect(store.engine._path, read_only=True)) as db:
         db.execute("BEGIN")
-        return sealed_tables(db) == [*SEALED] and not find_damage(db)
+        return checksummed_tables(db) == [*CHECKSUMMED] and not find_damage(db)
 
 
 async def check_mended(one: Store, two: Store, bucket: Any) -> None:
     await async_wait_for(lambda: two.engine.copies and not problems(two))
     await one.put(bucket, "later")
     await async_wait_for(lambda: two.engine._writer.seq == one.engine._writer.seq)
-    for table in SEALED:
+    for table in CHECKSUMMED:
         assert rows(two, f"SELECT * FROM {table}") == rows(one, f"SELECT * FROM {table}")
     assert is_sealed(two)
     assert not two.engine._writer.has_failed
@@ -187,7 +187,7 @@ async def test_full_disk_refuses_seals_and_waits_for_the_connection(pair: Any, m
     monkeypatch.setattr(DiskReserve, "keep", lambda reserve: False)
     writer._reserve.give()
     with pytest.raises(MetadataFull):
-        await two.engine.apply(FillSeals(id="", at=0))
+        await two.engine.apply(FillChecksums(id="", at=0))
     async with writer.follower._applying:  # as if a thread applied an entry
         refused = writer.submit(c.CreateBucket(**two.stamp(), name="new", owner="o", region=""))
         await asyncio.sleep(0)

@@ -3,7 +3,7 @@
 import pytest
 from bleepstore.metadata.commands import SetQuota
 from bleepstore.problems import Problems
-from bleepstore.sqlite.maintenance import seal_task
+from bleepstore.sqlite.maintenance import backfill_task
 from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore_upkeep.scrubbing.scrub import Scrub
 
@@ -98,7 +98,7 @@ async def test_damage_stays_reported_after_new_checksums(
     async def is_ended():
         return await scrub() == ["hidden-damage"]
 
-    monkeypatch.setattr(seal_task, "INTERVAL", 0.01)
+    monkeypatch.setattr(backfill_task, "INTERVAL", 0.01)
     problems = Problems(tmp_path)
     await store.reopen()
     await store.put(bucket, "key")

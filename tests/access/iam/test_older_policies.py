@@ -5,7 +5,7 @@ from contextlib import closing
 
 import boto3
 import pytest
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 from tests.support.accounts import FIRST
 from tests.support.expectations import refused
@@ -49,7 +49,7 @@ def delete(iam, key):
 def make_older(server):
     """Change the store to the state that an older release leaves: policies without the ids of users."""
     with closing(sqlite3.connect(server.directory / "data" / "metadata.db")) as db, db:
-        keep_seals(db)
+        maintain_checksums(db)
         deleted = db.execute("DELETE FROM bucket_documents WHERE name LIKE 'policy-users.%'")
         assert deleted.rowcount == len(BUCKETS)
         db.execute("UPDATE buckets SET documents = 'policy'")

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from bleepstore.cli.main import main
 from bleepstore_backend_local.backup.settings import DAY
-from bleepstore_backend_local.backup.target import run
-from bleepstore_backend_local.backup.target.files import Listed, TargetFiles
-from bleepstore_backend_local.backup.target.upkeep import after_run
+from bleepstore_backend_local.backup.targets import run
+from bleepstore_backend_local.backup.targets.files import Listed, TargetFiles
+from bleepstore_backend_local.backup.targets.upkeep import after_run
 
 from tests.faults.backups.saved_store import SavedStore
 from tests.support.server import ServerProcess

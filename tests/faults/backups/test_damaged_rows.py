@@ -6,8 +6,8 @@ import shlex
 import sqlite3
 
 import pytest
-from bleepstore.sqlite.checksums.seals import sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 
 from tests.faults.backups.aging_store import HOUR
@@ -154,5 +154,5 @@ def test_restored_store_keeps_its_checksums(store, tmp_path, words):
     store.run("backup", store.data, place)
     store.run("restore", new, place, *words[1:])
     with contextlib.closing(connect(new / "metadata.db", read_only=True)) as database:
-        assert sealed_tables(database) == [*SEALED]
+        assert checksummed_tables(database) == [*CHECKSUMMED]
     run("scrub", new)

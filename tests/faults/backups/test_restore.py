@@ -23,7 +23,7 @@ LocalStaged._publish = lambda *_: os._exit(9)
 BEFORE_BLOBS = """
 import os
 from bleepstore_backend_local.backup import read_retries
-from bleepstore_backend_local.backup.target.downloading import PointCopy
+from bleepstore_backend_local.backup.targets.downloading import PointCopy
 read_retries.RETRY_TIME = 0.1
 run = PointCopy.run
 async def changed(self):

@@ -26,7 +26,7 @@ def refuse(*_):
 pathlib.Path.hardlink_to = refuse
 """
 MOVE_DURING_COPY = """
-from bleepstore_backend_local.backup import gathering
+from bleepstore_backend_local.backup import copy_from_disks
 gathering.PIECE, read_piece = 65536, gathering._read_piece
 def read_and_move(path, at):
     piece = read_piece(path, at)

@@ -18,8 +18,8 @@ from pathlib import Path
 import boto3
 import pytest
 from bleepstore_backend_local.disk_commands.adding import add_disk
-from bleepstore_backend_local.disks.choosing import least_for_database
-from bleepstore_backend_local.disks.database_room import needed_by_database
+from bleepstore_backend_local.disks.database_space import needed_by_database
+from bleepstore_backend_local.disks.disk_selection import least_for_database
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock
 from botocore.config import Config
 from botocore.exceptions import ClientError

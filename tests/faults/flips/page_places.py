@@ -8,11 +8,11 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 
 from tests.faults.salvage.database_damage import PAGE, opened
 
-CHECKED = {*SEALED, *(f"{table}_seals" for table in SEALED), "seal_progress", "inline"}
+CHECKED = {*CHECKSUMMED, *(f"{table}_seals" for table in CHECKSUMMED), "seal_progress", "inline"}
 CELL, HEADER, POINTER = "cell", "page header", "cell pointer"
 SHARES = {CELL: 8, HEADER: 1, POINTER: 1}
 ROOT, FREE, FIRST_OVERFLOW, LATER_OVERFLOW = 1, 2, 3, 4

@@ -7,7 +7,7 @@ import sqlite3
 from pathlib import Path
 from typing import Any
 
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 PAGE = 4096
 
@@ -76,5 +76,5 @@ def change(database: Path, statement: str, *, with_seals: bool = True) -> None:
     """Change values as flipped bits would have done before the rows got their seals."""
     with contextlib.closing(sqlite3.connect(database)) as connection, connection:
         if with_seals:
-            keep_seals(connection)
+            maintain_checksums(connection)
         assert connection.execute(statement).rowcount

@@ -28,7 +28,7 @@ from bleepstore.metadata.encryption import stored_size
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.checksums.seal_filling import UNFINISHED, FillSeals, fill_seals
+from bleepstore.sqlite.checksums.backfill import UNFINISHED, FillChecksums, fill_checksums
 from bleepstore.sqlite.rows import load_attributes
 from bleepstore.sqlite.schema import open_writer
 
@@ -90,7 +90,7 @@ class SampleStore:
             self._bucket = self._apply(state, c.CreateBucket, **values, documents={"policy": policy("*")}).id
             self._put(state, range(ADDED.start))
             while sealed and state.connection.execute(UNFINISHED).fetchone():
-                fill_seals(state.connection, FillSeals(id="", at=0))
+                fill_checksums(state.connection, FillChecksums(id="", at=0))
         assert run_command("backup", self.data, self.backup).returncode == 0
         self.saved = self.digests(self.copy(folder / "saved"))
         """The versions in the backup."""

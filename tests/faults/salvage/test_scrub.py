@@ -18,7 +18,7 @@ from bleepstore.app import create_app
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content
 from bleepstore.settings import MetadataSettings, Settings
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore.terminal import NO_STORE
 from bleepstore.upkeep.cleanup import remove_garbage
@@ -346,7 +346,7 @@ def test_running_server_scrubs_overdue_slices_by_default(store: Store) -> None:
     ScrubProgress(began=0, scheduled=0, worked=0, next_slice=int(ending, 16)).save(store.data)
     old = store.blob_of("large")
     database = sqlite3.connect(store.data / "metadata.db")
-    keep_seals(database)
+    maintain_checksums(database)
     database.execute(
         "UPDATE current SET blob = ? WHERE key = CAST('large' AS BLOB)", (old.name[:-2] + ending,)
     )

@@ -7,7 +7,7 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore_admin.commands.protection_lines import protection_rows
 from botocore.exceptions import ClientError
 
@@ -50,7 +50,7 @@ def server(tmp_path):
 
 def change(server, statement, *, is_old=False):
     with closing(sqlite3.connect(server.data / "metadata.db", isolation_level=None)) as database:
-        assert not is_old or keep_seals(database)
+        assert not is_old or maintain_checksums(database)
         assert database.execute(statement).rowcount
 
 

@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 import boto3
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 from tests.features.browser.webdriver import Browser
 from tests.support.accounts import FIRST
@@ -58,7 +58,7 @@ def start_filled(server: ServerProcess) -> None:
     with closing(sqlite3.connect(server.directory / "data" / "metadata.db", isolation_level=None)) as db:
         db.execute("PRAGMA journal_mode = OFF")  # the server switches back to WAL
         db.execute("PRAGMA synchronous = OFF")
-        keep_seals(db)
+        maintain_checksums(db)
         db.row_factory = sqlite3.Row
         for bucket, count in KEYS.items():
             query = "SELECT c.* FROM current c JOIN buckets b ON b.id = c.bucket_id WHERE b.name = ?"

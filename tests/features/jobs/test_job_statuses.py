@@ -7,7 +7,7 @@ from contextlib import closing
 
 import boto3
 import pytest
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 from tests.support.accounts import FIRST, SECOND, Account
 from tests.support.commands import run
@@ -271,7 +271,7 @@ def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirm
         closing(sqlite3.connect(server.directory / "data" / "metadata.db", timeout=60)) as database,
         database,
     ):
-        keep_seals(database)
+        maintain_checksums(database)
         database.execute("UPDATE jobs SET status = 'Ready' WHERE id = ?", (job,))
     assert (server.jobs.wait(job)["FailureReasons"][0]["FailureCode"], server.tags(bucket, "a")) == (
         "DryRun",

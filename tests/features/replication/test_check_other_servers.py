@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 from tests.features.replication.checked_buckets import Checked, put, repair
 from tests.support.emulators import aws
@@ -105,7 +105,7 @@ def test_copies_that_ledger_has_swapped_are_repaired(sides):
     swaps = [(copy_of(server, key), copy_of(server, key, 1)) for key in ("swapped/equal", "swapped/unequal")]
     assert server.stop() == 0
     with closing(sqlite3.connect(server.directory / "data/metadata.db")) as database, database:
-        keep_seals(database)
+        maintain_checksums(database)
         update = "UPDATE replication_ledger SET version = iif(version = :a, :b, :a) WHERE version IN (:a, :b)"
         database.executemany(update, [{"a": a, "b": b} for a, b in swaps])
     kinds = repair(server.start(), "source", prefix="swapped/").kinds

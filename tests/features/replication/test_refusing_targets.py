@@ -7,7 +7,7 @@ from contextlib import closing
 from itertools import pairwise
 
 import pytest
-from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 
 from tests.features.replication.replication_load import QUICK, foreign, listed, without_ids, writes
 from tests.support.accounts import FIRST, SECOND, Account
@@ -130,7 +130,7 @@ def restart_between_attempts(source):
     """A stop can interrupt the one request to a refusing target. That would count as a lost reply."""
     assert source.stop() == 0
     with closing(sqlite3.connect(source.directory / "data/metadata.db")) as database, database:
-        keep_seals(database)
+        maintain_checksums(database)
         assert database.execute("UPDATE replication_queue SET tried = 0 WHERE tried").rowcount <= 1
     source.start()
 

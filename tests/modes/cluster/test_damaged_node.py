@@ -10,8 +10,8 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
-from bleepstore.sqlite.checksums.seals import sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.files.wal_frames import USUAL_SIZE, read_frames
 from bleepstore.sqlite.integrity import find_damage
 from bleepstore.sqlite.schema import connect
@@ -68,7 +68,7 @@ def check_mended(node: Node) -> None:
     assert [s3.get_object(Bucket="bucket", Key=key)["Body"].read().decode() for key in KEYS] == KEYS
     with closing(connect(database(node), read_only=True)) as db:
         db.execute("BEGIN")
-        assert (find_damage(db), sealed_tables(db)) == ([], [*SEALED])
+        assert (find_damage(db), checksummed_tables(db)) == ([], [*CHECKSUMMED])
     assert not [*database(node).parent.glob("metadata.db-damaged*"), *database(node).parent.glob("*-copy-*")]
 
 

@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 from bleepstore.problems import Problems
-from bleepstore.sqlite.checksums.seals import sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore_backend_local.blobs.label_attribute import read_label
@@ -68,7 +68,7 @@ def wait_until_sealed(node: Node) -> None:
         with closing(connect(node.directory / "data" / "metadata.db", read_only=True)) as db:
             db.execute("BEGIN")
             assert not find_damage(db)
-            return sealed_tables(db) == [*SEALED]
+            return checksummed_tables(db) == [*CHECKSUMMED]
 
     wait_for(is_sealed, f"seals of {node.name}")
     assert not Problems(node.directory / "data").recorded(DAMAGED_METADATA)
@@ -265,7 +265,7 @@ def test_nodes_with_and_without_seals_copy_from_each_other(tmp_path: Path) -> No
         status, text = cluster(new, "export", str(tmp_path / "single"))
         assert status == 0, text
         with closing(connect(tmp_path / "single" / "metadata.db", read_only=True)) as db:
-            assert (find_damage(db), sealed_tables(db)) == ([], [*SEALED])
+            assert (find_damage(db), checksummed_tables(db)) == ([], [*CHECKSUMMED])
 
 
 @pytest.mark.full

@@ -4,9 +4,9 @@ import shutil
 from contextlib import closing, contextmanager
 
 import pytest
-from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
 from bleepstore.sqlite.copying import first_damage
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 
 from tests.support.commands import run, run_release
@@ -25,7 +25,7 @@ SETTINGS = {"metadata": {"durability": "relaxed"}}
 
 def is_sealed(data):
     with closing(connect(data / "metadata.db", read_only=True)) as database:
-        return sealed_tables(database) == [*SEALED]
+        return checksummed_tables(database) == [*CHECKSUMMED]
 
 
 @contextmanager

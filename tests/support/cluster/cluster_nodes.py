@@ -16,8 +16,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
 
-from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.verification import find_damaged_rows
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.cluster_status import cluster_status
@@ -36,7 +36,7 @@ T = TypeVar("T")
 
 PORT = 9100
 """Internal HTTP of each node; the log takes the next two."""
-OWN_TABLES = ("notes", "seal_progress", *(f"{table}_seals" for table in SEALED))
+OWN_TABLES = ("notes", "seal_progress", *(f"{table}_seals" for table in CHECKSUMMED))
 """What nodes do not have in common."""
 _BLOB = re.compile("[0-9a-f]{32}")
 _ELECTED = re.compile(rb"(\d{4}/\d\d/\d\d [\d:.]+) .*new stream leader for '\$G > bleepstore'")

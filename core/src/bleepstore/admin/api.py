@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import unquote
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import authorize
+from bleepstore.admin.bucket_permissions import authorize
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
@@ -150,7 +150,7 @@ class AdminApi(Service):
     ) -> BucketRecord | None:
         """Raises AdminError AccessDenied unless an administrator has signed the request.
 
-        For calls with a permission of S3, see :func:`~bleepstore.admin.bucket_rights.authorize`.
+        For calls with a permission of S3, see :func:`~bleepstore.admin.bucket_permissions.authorize`.
         """
         if x.operation.permission.on is Scope.BUCKET:
             return await authorize(x, path["bucket"], alternative=row.alternative if row else None)

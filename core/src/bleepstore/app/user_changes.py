@@ -227,7 +227,7 @@ class EntryChange:
         if stored != pair.secret_key or not key.sealed:
             key.salt = key.sealed = key.made_from = ""
             with suppress(KeyFileUnusable):  # then each process has the secret from its settings
-                key.sealed, key.made_from = await users.seal_configured(key.id, pair.secret_key)
+                key.sealed, key.made_from = await users.encrypt_configured(key.id, pair.secret_key)
         if not key.active:
             self._log(logging.WARNING, user, f"the access key {key.id} was disabled, and stays disabled")
         elif key.expires is not None and key.expires <= self._now:

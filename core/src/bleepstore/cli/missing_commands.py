@@ -6,7 +6,7 @@ import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 
-from bleepstore.cli.common_words import hint_for, synonym_of
+from bleepstore.cli.command_hints import hint_for, synonym_of
 from bleepstore.optional.bundled_parts import BUNDLED_PARTS, REINSTALL, BundledPart
 from bleepstore.optional.parts import PARTS, part_with
 from bleepstore.terminal import CommandFailed

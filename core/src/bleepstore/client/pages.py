@@ -12,7 +12,7 @@ from socket import socket
 from typing import Any
 
 from bleepstore.errors import S3Error
-from bleepstore.http.budget import BodyBudget
+from bleepstore.http.body_budget import BodyBudget
 from bleepstore.http.cycle import RequestCycle, Work
 from bleepstore.http.outgoing_tls import load_certificate
 from bleepstore.http.protocol import HttpProtocol

@@ -20,9 +20,9 @@ from http import HTTPStatus
 from typing import Any, Protocol, TypeAlias
 
 from bleepstore.errors import S3Error
-from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
-from bleepstore.http.standstill import Standstill
-from bleepstore.http.unread import Flow
+from bleepstore.http.pause_detection import Standstill
+from bleepstore.http.receive_buffer import MIN_IN_PLACE, Receiver
+from bleepstore.http.unread_replies import Flow
 from bleepstore.storage.piece_memory import PieceMemory
 from bleepstore.turns import next_turn
 

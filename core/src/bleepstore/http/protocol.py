@@ -28,10 +28,10 @@ from bleepstore.fairness.holders import Holder
 from bleepstore.http.asgi_request import asgi_work, socket_address
 from bleepstore.http.connection_limit import ADMISSION
 from bleepstore.http.cycle import MAX_PIECES, SAFE_METHODS, RequestCycle, Work
-from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
+from bleepstore.http.receive_buffer import MIN_IN_PLACE, Receiver
 from bleepstore.http.request_head import parser_error, read_framing, split_target
 from bleepstore.http.server_state import ServerState
-from bleepstore.http.unread import Flow
+from bleepstore.http.unread_replies import Flow
 from bleepstore.storage.piece_memory import PieceMemory
 
 MAX_HEADERS = 256
@@ -175,7 +175,7 @@ class HttpProtocol(asyncio.Protocol):
         return self.refused or self.lingering
 
     def end_body(self) -> None:
-        """End a body that bypassed the parser (see ``receiver``)."""
+        """End a body that bypassed the parser (see ``receive_buffer``)."""
         self._renew_parser()
         self.on_message_complete()
 

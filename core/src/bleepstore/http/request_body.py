@@ -4,7 +4,7 @@ If a digest is wrong, the iteration raises an error instead of ending. Received 
 about 1 MiB (``piece``), so that storage writes are large. A thread hashes one piece while the next one is
 received. Small pieces are hashed on the event loop, because switching to a thread would take longer than the
 hash. At most three pieces of a body are in memory, or one small piece if the bodies of all requests use too
-much memory (``budget``). The only upload of a process may have larger pieces. ``framing`` decodes
+much memory (``body_budget``). The only upload of a process may have larger pieces. ``framing`` decodes
 aws-chunked, and ``digests`` compares the digests.
 """
 
@@ -20,7 +20,7 @@ from typing import Any
 from bleepstore.access import Authentication, ChunkSigner
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body
-from bleepstore.http.budget import SMALL_PIECE, BodyBudget
+from bleepstore.http.body_budget import SMALL_PIECE, BodyBudget
 from bleepstore.http.digests import UNCHECKED_CHUNKS, Digests, read_declared
 from bleepstore.http.framing import PLAIN, SCHEMES, ChunkDecoder, Piece
 from bleepstore.http.headers import content_length

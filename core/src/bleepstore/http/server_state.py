@@ -8,14 +8,14 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
 
 from bleepstore.errors import S3Error
-from bleepstore.http.budget import BodyBudget
+from bleepstore.http.body_budget import BodyBudget
 from bleepstore.http.connection_limit import ConnectionLimit, Timeouts
 from bleepstore.http.cycle import Work
 from bleepstore.http.dates import http_date
-from bleepstore.http.receiver import SHARED_BYTES
+from bleepstore.http.pause_detection import Standstill
+from bleepstore.http.receive_buffer import SHARED_BYTES
 from bleepstore.http.runner import RequestRunner
-from bleepstore.http.standstill import Standstill
-from bleepstore.http.unread import UnreadReplies
+from bleepstore.http.unread_replies import UnreadReplies
 from bleepstore.settings import Settings
 
 

@@ -320,9 +320,9 @@ def make_private(path: Path) -> None:
     """Keep other users from an existing file, unless it belongs to one of them. Raises OSError."""
     status = path.stat()
     if _IS_WINDOWS:
-        from bleepstore.storage import _windows_rights
+        from bleepstore.storage import _windows_permissions
 
-        _windows_rights.make_private(path)
+        _windows_permissions.make_private(path)
     elif is_owner(status) and stat.S_ISREG(status.st_mode):
         path.chmod(0o600)
 
@@ -330,7 +330,7 @@ def make_private(path: Path) -> None:
 def why_not_private(path: Path, status: os.stat_result) -> str:
     """Why a file cannot keep a secret, with the remedy. It is empty if the file can. Raises OSError."""
     if _IS_WINDOWS:
-        from bleepstore.storage._windows_rights import is_private, own_user
+        from bleepstore.storage._windows_permissions import is_private, own_user
 
         remedy = f'run `icacls "{path}" /reset` and `icacls "{path}" /inheritance:r /grant:r *{own_user()}:F`'
         return "" if is_private(path) else f"others can read or change it: {remedy}"

@@ -44,7 +44,7 @@ from bleepstore.metadata import (
     write_times,
 )
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.commands import Command
 
 VERSION = 2

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from bleepstore.objects.store import ObjectStore
 
 
-async def seal(
+async def encrypt_value(
     objects: ObjectStore, annotation: Annotation, text: bytes, encryption: Encryption | None
 ) -> tuple[Annotation, bytes]:
     """The record and the stored bytes of a value. ``annotation.blob`` must be a new name."""
@@ -24,7 +24,7 @@ async def seal(
     return replace(annotation, encryption=encryption), key.cipher(annotation.blob).encrypt_all(text)
 
 
-async def unseal(objects: ObjectStore, annotation: Annotation, data: bytes) -> bytes:
+async def decrypt_value(objects: ObjectStore, annotation: Annotation, data: bytes) -> bytes:
     """The plain bytes of a value. Raises KeyUnavailable, Damaged."""
     key = await objects.annotation_key(annotation.encryption)
     return data if key is None else key.cipher(annotation.blob).decrypt_all(data)
@@ -43,8 +43,8 @@ async def rekey_annotations(
         stored = await reads.get(version, listed.name)
         if stored is None:
             continue
-        old, text = stored[0], await unseal(objects, *stored)
-        new, data = await seal(objects, replace(old, blob=new_id()), text, encryption)
+        old, text = stored[0], await decrypt_value(objects, *stored)
+        new, data = await encrypt_value(objects, replace(old, blob=new_id()), text, encryption)
         await objects.metadata.apply(
             RekeyAnnotation(
                 id=new_id(),

@@ -61,14 +61,21 @@ RENAMED = {
     "bleepstore.sqlite.apply.uploads": "bleepstore.sqlite.apply.upload_commands",
     "bleepstore.sqlite.apply.usage": "bleepstore.sqlite.apply.usage_counters",
     "bleepstore.sqlite.apply.versions": "bleepstore.sqlite.apply.key_versions",
+    "bleepstore.sqlite.checksums.seal_comparison": "bleepstore.sqlite.checksums.verification",
+    "bleepstore.sqlite.checksums.seal_filling": "bleepstore.sqlite.checksums.backfill",
+    "bleepstore.sqlite.checksums.seals": "bleepstore.sqlite.checksums.row_checksums",
+    "bleepstore.sqlite.ddl.seal_tables": "bleepstore.sqlite.ddl.checksum_tables",
     "bleepstore.sqlite.folded": "bleepstore.sqlite.files.wal_mismatch",
     "bleepstore.sqlite.forwarding": "bleepstore.sqlite.concurrency.command_forwarding",
     "bleepstore.sqlite.listing": "bleepstore.sqlite.listings.key_listing",
     "bleepstore.sqlite.locks": "bleepstore.sqlite.directory_locks",
+    "bleepstore.sqlite.maintenance.inline_mending": "bleepstore.sqlite.maintenance.inline_repair",
+    "bleepstore.sqlite.maintenance.seal_task": "bleepstore.sqlite.maintenance.backfill_task",
     "bleepstore.sqlite.measures": "bleepstore.sqlite.maintenance.database_measures",
     "bleepstore.sqlite.modes": "bleepstore.sqlite.files.file_modes",
     "bleepstore.sqlite.place": "bleepstore.sqlite.moved_database",
     "bleepstore.sqlite.records": "bleepstore.sqlite.rows",
+    "bleepstore.sqlite.salvaging.stored_seals": "bleepstore.sqlite.salvaging.stored_checksums",
     "bleepstore.sqlite.threads": "bleepstore.sqlite.statement_threads",
     "bleepstore.testing.metadata.buckets": "bleepstore.testing.metadata.bucket_tests",
     "bleepstore.testing.metadata.copies": "bleepstore.testing.metadata.copy_tests",
@@ -86,6 +93,29 @@ RENAMED = {
     "bleepstore.testing.metadata.versions": "bleepstore.testing.metadata.version_tests",
     "bleepstore.testing.s3.areas.locks": "bleepstore.testing.s3.areas.object_locks",
 }
+RENAMED_MEMBERS = {
+    "bleepstore.sqlite.checksums.seal_filling": {
+        "FillSeals": "FillChecksums",
+        "fill_seals": "fill_checksums",
+    },
+    "bleepstore.sqlite.checksums.seals": {
+        "attach_empty_seals": "attach_empty_checksums",
+        "begin_seals": "begin_checksums",
+        "has_seal_tables": "has_checksum_tables",
+        "keep_seals": "maintain_checksums",
+        "sealed_tables": "checksummed_tables",
+    },
+    "bleepstore.sqlite.ddl.seal_tables": {
+        "SEALED": "CHECKSUMMED",
+        "Sealed": "CoveredColumns",
+        "seal": "row_checksum",
+        "seal_statements": "checksum_table_statements",
+    },
+    "bleepstore.sqlite.salvaging.stored_seals": {
+        "StoredSeals": "StoredChecksums",
+    },
+}
+"""The names that changed together with the name of their module."""
 
 
 class RenamedModules:
@@ -98,8 +128,11 @@ class RenamedModules:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
+        present = importlib.import_module(RENAMED[module.__name__])
+        for old, new in RENAMED_MEMBERS.get(module.__name__, {}).items():
+            setattr(present, old, getattr(present, new))
         # The import system returns what ``sys.modules`` holds after this call.
-        sys.modules[module.__name__] = importlib.import_module(RENAMED[module.__name__])
+        sys.modules[module.__name__] = present
 
 
 def publish_classes(package: str) -> None:

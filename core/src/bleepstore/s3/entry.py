@@ -20,7 +20,7 @@ from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AsgiApplication, Exchange, Handler, Reply, ReplyObserver, Services
 from bleepstore.http import unknown_domain
-from bleepstore.http.budget import BodyBudget
+from bleepstore.http.body_budget import BodyBudget
 from bleepstore.http.cycle import ClientGone, ReplyBroken, RequestCycle, Work
 from bleepstore.http.entrance import new_exchange, read_head
 from bleepstore.http.forwarded import TrustedProxies

@@ -26,8 +26,8 @@ from bleepstore.auth.signatures.presigned_headers import NO_HEADER_PARAMETERS, w
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Load, Operation, Reply, Services
 from bleepstore.http.address import Addressing
-from bleepstore.http.cut_off import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.entrance import authenticate
+from bleepstore.http.isolated_node import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.http.unknown_domain import refuse_listing_without_bucket
 from bleepstore.s3.authorization import (

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from bleepstore.auth.users.iam_records import key_document
 from bleepstore.metadata.job_records import CANCELLABLE, DRY_RUN, NEW, PREPARING, RESTORED, SUSPENDED
-from bleepstore.sqlite.checksums.seals import keep_seals, trust_restore
+from bleepstore.sqlite.checksums.row_checksums import maintain_checksums, trust_restore
 from bleepstore.sqlite.ddl.tables import NOTES_TABLE
 from bleepstore.sqlite.files.trial_mark import mark_as_trial
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, note_name
@@ -79,7 +79,7 @@ def after_restore(
     now = time.time_ns() // 1_000_000 if now is None else now
     if as_trial:
         migrate(database)  # readers conclude from the feature level which tables exist
-    has_seals = keep_seals(database)
+    has_seals = maintain_checksums(database)
     database.execute("SAVEPOINT after_restore")
     jobs = _suspend_jobs(database, now)
     _end_sessions_of_users(database, now)

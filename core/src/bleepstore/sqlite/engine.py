@@ -44,9 +44,9 @@ from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.concurrency.writer_socket import check_private, socket_elsewhere
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import with_remedy
+from bleepstore.sqlite.maintenance.backfill_task import fill_in_background
 from bleepstore.sqlite.maintenance.database_measures import measures, seal_measures
 from bleepstore.sqlite.maintenance.overhead_counting import count_overhead
-from bleepstore.sqlite.maintenance.seal_task import fill_in_background
 from bleepstore.sqlite.moved_database import DatabasePath
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads

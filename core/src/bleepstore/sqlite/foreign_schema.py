@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.metadata import MetadataFailed
-from bleepstore.sqlite.ddl.seal_tables import seal_statements
+from bleepstore.sqlite.ddl.checksum_tables import checksum_table_statements
 from bleepstore.sqlite.ddl.tables import DDL, LATER_COLUMNS
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import is_damage
@@ -138,7 +138,7 @@ def drop_objects(database: sqlite3.Connection, foreign: Sequence[ForeignObject])
 @cache
 def _statements() -> Mapping[str, str]:
     with contextlib.closing(sqlite3.connect(":memory:")) as database:
-        database.executescript(DDL + ";".join(seal_statements()))
+        database.executescript(DDL + ";".join(checksum_table_statements()))
         rows = database.execute("SELECT name, sql FROM sqlite_master WHERE sql IS NOT NULL").fetchall()
     return {name: " ".join(statement.split()) for name, statement in rows}
 

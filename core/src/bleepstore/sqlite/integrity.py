@@ -76,7 +76,7 @@ def is_damage(error: BaseException) -> bool:
 
 def find_damage(database: sqlite3.Connection) -> Sequence[str]:
     """The first findings; empty if there is no damage. Reads the whole file. Raises sqlite3.Error."""
-    from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+    from bleepstore.sqlite.checksums.verification import find_damaged_rows
 
     return find_broken_structure(database) or find_damaged_rows(database)
 

@@ -11,7 +11,7 @@ import sqlite3
 from array import array
 from functools import lru_cache
 
-from bleepstore.sqlite.checksums.seals import checked_rows
+from bleepstore.sqlite.checksums.row_checksums import checked_rows
 
 BLOCK = 32
 """The number of parts between two cached offsets."""

@@ -31,17 +31,17 @@ from bleepstore.metadata.bucket_copies import HIDDEN, HiddenName
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
-from bleepstore.sqlite.checksums.seals import (
+from bleepstore.sqlite.checksums.row_checksums import (
     NEWEST,
-    attach_empty_seals,
+    attach_empty_checksums,
     check,
     check_no_null,
     check_where,
-    has_seal_tables,
+    has_checksum_tables,
 )
 from bleepstore.sqlite.concurrency.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
-from bleepstore.sqlite.ddl.seal_tables import seal
+from bleepstore.sqlite.ddl.checksum_tables import row_checksum
 from bleepstore.sqlite.integrity import DamagedInline, record_damage, unreadable
 from bleepstore.sqlite.part_offsets import PartOffsets
 from bleepstore.sqlite.rows import (
@@ -130,9 +130,9 @@ class Reader:
         self._long = connect(path, read_only=True)
         self.part_offsets = PartOffsets(self._long)
         self._thread = SharedThreads(1, "bleepstore-reader")
-        if not has_seal_tables(self._connection):  # an older backup
-            attach_empty_seals(self._connection)
-            attach_empty_seals(self._long)
+        if not has_checksum_tables(self._connection):  # an older backup
+            attach_empty_checksums(self._connection)
+            attach_empty_checksums(self._long)
 
     def close(self) -> None:
         """Close the connections after the running reads. Idempotent."""
@@ -237,7 +237,7 @@ class Reader:
                 return None, None
             if version is None:
                 row = self._one(_OBJECT_DATA if data else _OBJECT, (found.id, key.encode()))
-                if row is None or seal(*row[:_OBJECT_WIDTH]) != row[_OBJECT_WIDTH]:
+                if row is None or row_checksum(*row[:_OBJECT_WIDTH]) != row[_OBJECT_WIDTH]:
                     self.check("current", found.id, key.encode())
             else:
                 row = self._version(found.id, key, version, data=data)

@@ -50,7 +50,7 @@ from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
-from bleepstore.sqlite.checksums.seals import check, checked_rows
+from bleepstore.sqlite.checksums.row_checksums import check, checked_rows
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.feature_reads import task_reads
 from bleepstore.sqlite.feature_reads.annotation_reads import SqliteAnnotationReads

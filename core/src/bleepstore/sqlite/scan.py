@@ -155,7 +155,7 @@ class Scan:
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
-        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
+        from bleepstore.sqlite.checksums.verification import find_damaged_rows_in_steps
         from bleepstore.sqlite.row_checks import find_contradictions
 
         findings: Sequence[str] = ()
@@ -247,7 +247,7 @@ class Scan:
 
     async def known_for_certain(self, blobs: Sequence[str]) -> set[str]:
         """Call :meth:`known`. Raises MetadataDamaged if a damaged row may reference an unknown blob."""
-        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
+        from bleepstore.sqlite.checksums.verification import find_damaged_rows_in_steps
 
         known = await self.known(blobs)
         if known.issuperset(blobs):

@@ -11,8 +11,13 @@ from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.apply.usage_counters import count_all, has_damaged_counters
-from bleepstore.sqlite.checksums.seals import TRUSTED, attach_empty_seals, begin_seals, has_seal_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED, seal
+from bleepstore.sqlite.checksums.row_checksums import (
+    TRUSTED,
+    attach_empty_checksums,
+    begin_checksums,
+    has_checksum_tables,
+)
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, row_checksum
 from bleepstore.sqlite.ddl.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.files.file_modes import keep_private
@@ -51,7 +56,7 @@ def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
         timeout=10.0,
     )
     try:
-        connection.create_function("seal", -1, seal, deterministic=True)
+        connection.create_function("seal", -1, row_checksum, deterministic=True)
         connection.execute("PRAGMA mmap_size = 0")
         connection.execute(f"PRAGMA cache_size = {-2048 if read_only else -4096}")
     except BaseException:
@@ -98,10 +103,14 @@ def open_writer(
             migrate(connection)
             if _seals_a_table_again(connection):
                 record_hidden_damage(path)
-            if seals_can_wait and not has_seal_tables(connection) and not _add_seal_tables(connection, path):
+            if (
+                seals_can_wait
+                and not has_checksum_tables(connection)
+                and not _add_seal_tables(connection, path)
+            ):
                 log.warning("%s: the disk is full, so rows get no checksums until the next start", path)
-                attach_empty_seals(connection)
-        begin_seals(connection)
+                attach_empty_checksums(connection)
+        begin_checksums(connection)
         if not durable:
             connection.execute("PRAGMA synchronous = NORMAL")
     except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -117,8 +126,8 @@ def open_writer(
 
 def _seals_a_table_again(connection: sqlite3.Connection) -> bool:
     """Whether seals will be replaced. A fill that was interrupted inside a table only goes on."""
-    query = f"{TRUSTED} AND (tables = {len(SEALED)} OR k1 IS NOT NULL)"
-    return has_seal_tables(connection) and connection.execute(query).fetchone() is None
+    query = f"{TRUSTED} AND (tables = {len(CHECKSUMMED)} OR k1 IS NOT NULL)"
+    return has_checksum_tables(connection) and connection.execute(query).fetchone() is None
 
 
 def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:
@@ -127,7 +136,7 @@ def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:
     if disk.free < ROOM_FOR_SEALS:
         return False
     try:
-        begin_seals(connection)
+        begin_checksums(connection)
     except sqlite3.OperationalError as error:
         if error.sqlite_errorcode not in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE):  # of a quota
             raise

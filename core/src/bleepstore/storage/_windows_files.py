@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bleepstore.backoff import Backoff
 from bleepstore.storage._windows_calls import Handle, check, failure, last_error, library
-from bleepstore.storage._windows_rights import private_attributes
+from bleepstore.storage._windows_permissions import private_attributes
 
 _READ = 0x80000000
 _WRITE = 0x40000000

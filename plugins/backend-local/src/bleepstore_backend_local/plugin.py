@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from bleepstore.problems import Problem
     from bleepstore.storage import DiskStatus
 
-    from bleepstore_backend_local.backup.target.schedule.task import BackupTask
+    from bleepstore_backend_local.backup.targets.schedule.task import BackupTask
     from bleepstore_backend_local.disks.disk_set import DiskSet
     from bleepstore_backend_local.rollbacks.disk_watch import DiskWatch
 
@@ -168,7 +168,7 @@ def _backup_task(context: Context) -> BackupTask | None:
     section = context.settings.sections.get("backup")
     if not isinstance(section, BackupSettings) or not section.to:
         return None
-    from bleepstore_backend_local.backup.target.schedule.task import BackupTask
+    from bleepstore_backend_local.backup.targets.schedule.task import BackupTask
 
     if BackupTask not in context.shared:
         context.shared[BackupTask] = BackupTask(section, context.clock())
@@ -186,12 +186,12 @@ def _job_task() -> BackgroundTask:
 
         from bleepstore.interprocess.shared_memory import SharedMemory
 
-        from bleepstore_backend_local.backup.target.admin import JOBS_AREA, POLL_INTERVAL
+        from bleepstore_backend_local.backup.targets.admin import JOBS_AREA, POLL_INTERVAL
 
         jobs = SharedMemory.of(services).area(JOBS_AREA)
         while not jobs.read(None):  # noqa: ASYNC110 - another process adds the job
             await asyncio.sleep(POLL_INTERVAL)
-        from bleepstore_backend_local.backup.target.admin.job_runner import run_jobs
+        from bleepstore_backend_local.backup.targets.admin.job_runner import run_jobs
 
         await run_jobs(services, commands)
 
@@ -199,13 +199,13 @@ def _job_task() -> BackgroundTask:
 
 
 def _check_backup(settings: Settings) -> None:
-    from bleepstore_backend_local.backup.target.safe_places import check_configured_places
+    from bleepstore_backend_local.backup.targets.location_checks import check_configured_places
 
     check_configured_places(settings)
 
 
 def _open_backup(options: Namespace, url: str) -> contextlib.AbstractAsyncContextManager[Services]:
-    from bleepstore_backend_local.backup.target.saved_store import opened_store
+    from bleepstore_backend_local.backup.targets.saved_store import opened_store
 
     return opened_store(options, url)
 
@@ -255,21 +255,21 @@ BACKUPS = CommandSpec(
         CommandSpec(
             name="list",
             help="show number, time and size of each backup (the default)",
-            module="bleepstore_backend_local.backup.target.upkeep.list_command",
+            module="bleepstore_backend_local.backup.targets.upkeep.list_command",
             store=True,
             examples=("bleepstore backups list s3://offsite/store --key-file backup.key",),
         ),
         CommandSpec(
             name="find",
             help="show the states of keys in all backups",
-            module="bleepstore_backend_local.backup.target.retrieval.find_command",
+            module="bleepstore_backend_local.backup.targets.retrieval.find_command",
             store=True,
             examples=("bleepstore backups find s3://photos/2026/ ./data  # at backup.to",),
         ),
         CommandSpec(
             name="get",
             help="bring a key or a folder back into the store, or save it as local files",
-            module="bleepstore_backend_local.backup.target.retrieval.get_command",
+            module="bleepstore_backend_local.backup.targets.retrieval.get_command",
             store=True,
             examples=(
                 "bleepstore backups get s3://photos/2026/ ./data --to s3://photos/recovered/",
@@ -279,14 +279,14 @@ BACKUPS = CommandSpec(
         CommandSpec(
             name="check",
             help="read one backup completely, to prove that it can be restored",
-            module="bleepstore_backend_local.backup.target.upkeep.check_command",
+            module="bleepstore_backend_local.backup.targets.upkeep.check_command",
             store=True,
             examples=("bleepstore backups check ./data  # the newest one at backup.to",),
         ),
         CommandSpec(
             name="remove",
             help="delete backups, also unreadable ones",
-            module="bleepstore_backend_local.backup.target.upkeep.remove_command",
+            module="bleepstore_backend_local.backup.targets.upkeep.remove_command",
             store=True,
             examples=("bleepstore backups remove s3://offsite/store 7 --key-file backup.key",),
         ),
@@ -340,7 +340,7 @@ class LocalPlugin:
 
     @hookimpl
     def bleepstore_admin_calls(self) -> Iterable[CallSpec]:
-        from bleepstore_backend_local.backup.target.admin.admin_calls import CALLS
+        from bleepstore_backend_local.backup.targets.admin.admin_calls import CALLS
 
         return CALLS
 

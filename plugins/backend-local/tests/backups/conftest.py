@@ -2,8 +2,8 @@ import errno
 from pathlib import Path
 
 import pytest
-from bleepstore_backend_local.backup.target import run
-from bleepstore_backend_local.backup.target.upkeep import after_run
+from bleepstore_backend_local.backup.targets import run
+from bleepstore_backend_local.backup.targets.upkeep import after_run
 
 from tests.support.encryption import key_file
 from tests.support.memory_backups import MemoryBackups

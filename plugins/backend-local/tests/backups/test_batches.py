@@ -15,10 +15,10 @@ from bleepstore_backend_files.settings import FolderSettings
 from bleepstore_backend_local.backup import small_blobs
 from bleepstore_backend_local.backup.blobs import started
 from bleepstore_backend_local.backup.small_blobs import WholeBlob, batches_of, write_small_blobs
-from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles, blob_file
-from bleepstore_backend_local.backup.target.local_record import locked_record
-from bleepstore_backend_local.backup.target.saved_blobs import SavedBlobs, send_batch, send_blob
-from bleepstore_backend_local.backup.target.sending import Sending
+from bleepstore_backend_local.backup.targets.files import TargetFailed, TargetFiles, blob_file
+from bleepstore_backend_local.backup.targets.local_record import locked_record
+from bleepstore_backend_local.backup.targets.saved_blobs import SavedBlobs, send_batch, send_blob
+from bleepstore_backend_local.backup.targets.sending import Sending
 from bleepstore_backend_local.disk_commands.adding import add_disk
 
 from tests.faults.backups.saved_blobs import change

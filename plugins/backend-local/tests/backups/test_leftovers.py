@@ -1,7 +1,7 @@
 """Backups and restores remove the files of an interrupted run, and keep the files next to them."""
 
 from bleepstore_backend_local.backup.kept_states import UNFINISHED, remove_unfinished_state
-from bleepstore_backend_local.backup.target.work_files import remove_work_files
+from bleepstore_backend_local.backup.targets.work_files import remove_work_files
 
 
 def create(folder, names):

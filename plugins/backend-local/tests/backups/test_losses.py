@@ -6,7 +6,7 @@ from bleepstore.settings import Duration
 from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore_backend_local.backup.removals import find_removal
 from bleepstore_backend_local.backup.settings import DAY
-from bleepstore_backend_local.backup.target.losses import is_loss
+from bleepstore_backend_local.backup.targets.losses import is_loss
 
 pytestmark = pytest.mark.anyio
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 from bleepstore_backend_local.backup.settings import DAY
-from bleepstore_backend_local.backup.target.upkeep.pruning_policy import (
+from bleepstore_backend_local.backup.targets.upkeep.pruning_policy import (
     KeepAll,
     Prune,
     Reason,

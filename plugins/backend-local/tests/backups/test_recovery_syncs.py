@@ -17,7 +17,7 @@ from bleepstore.storage import disk_files
 from bleepstore_backend_local.backup.kept_states import remove_state
 from bleepstore_backend_local.backup.notes import NOTES
 from bleepstore_backend_local.backup.saved_keys import keys_of_backup, update_keys_of_state
-from bleepstore_backend_local.backup.target import restored_keys
+from bleepstore_backend_local.backup.targets import restored_keys
 from bleepstore_backend_local.backup.trial import begin_trial
 from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.salvage.salvage_report import REPORT

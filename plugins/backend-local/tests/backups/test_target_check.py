@@ -3,12 +3,12 @@
 import pytest
 from bleepstore.storage import Unavailable
 from bleepstore_backend_local.backup.settings import DAY, BackupSettings
-from bleepstore_backend_local.backup.target import files
-from bleepstore_backend_local.backup.target.files import OWNER
-from bleepstore_backend_local.backup.target.points import point_file
-from bleepstore_backend_local.backup.target.upkeep import after_run, spot_check
-from bleepstore_backend_local.backup.target.upkeep.daily_check import shares_since
-from bleepstore_backend_local.backup.target.upkeep.reported_files import report_files
+from bleepstore_backend_local.backup.targets import files
+from bleepstore_backend_local.backup.targets.files import OWNER
+from bleepstore_backend_local.backup.targets.points import point_file
+from bleepstore_backend_local.backup.targets.upkeep import after_run, spot_check
+from bleepstore_backend_local.backup.targets.upkeep.daily_check import shares_since
+from bleepstore_backend_local.backup.targets.upkeep.reported_files import report_files
 
 from tests.support.memory_backups import URL, Killed
 

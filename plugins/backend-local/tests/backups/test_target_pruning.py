@@ -6,10 +6,10 @@ import pytest
 from bleepstore.settings import Duration
 from bleepstore.storage import AccessRefused
 from bleepstore_backend_local.backup.settings import DAY
-from bleepstore_backend_local.backup.target.files import TargetFailed, blob_file, whole
-from bleepstore_backend_local.backup.target.local_record import locked_record
-from bleepstore_backend_local.backup.target.points import point_file
-from bleepstore_backend_local.backup.target.upkeep import blob_tables, daily_check
+from bleepstore_backend_local.backup.targets.files import TargetFailed, blob_file, whole
+from bleepstore_backend_local.backup.targets.local_record import locked_record
+from bleepstore_backend_local.backup.targets.points import point_file
+from bleepstore_backend_local.backup.targets.upkeep import blob_tables, daily_check
 
 from tests.support.memory_backups import HOUR, URL, Killed
 

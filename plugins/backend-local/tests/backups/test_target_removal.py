@@ -6,8 +6,8 @@ from contextlib import nullcontext
 
 import pytest
 from bleepstore.terminal import CommandFailed
-from bleepstore_backend_local.backup.target.points import point_file
-from bleepstore_backend_local.backup.target.upkeep import remove_command
+from bleepstore_backend_local.backup.targets.points import point_file
+from bleepstore_backend_local.backup.targets.upkeep import remove_command
 
 from tests.support.memory_backups import URL
 

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 import pytest
 from bleepstore.storage import BackendFailed, TokenMismatch, Unavailable
 from bleepstore.terminal import CommandFailed
-from bleepstore_backend_local.backup.target.files import OWNER, TargetFailed
-from bleepstore_backend_local.backup.target.local_record import locked_record
-from bleepstore_backend_local.backup.target.points import point_file
+from bleepstore_backend_local.backup.targets.files import OWNER, TargetFailed
+from bleepstore_backend_local.backup.targets.local_record import locked_record
+from bleepstore_backend_local.backup.targets.points import point_file
 
 from tests.support.memory_backups import URL
 

@@ -1,8 +1,8 @@
 """Which files at a target count as points, bases and marks, and which as stray files."""
 
 import pytest
-from bleepstore_backend_local.backup.target.points import point_file, survey_points
-from bleepstore_backend_local.backup.target.removal_marks import removal_mark
+from bleepstore_backend_local.backup.targets.points import point_file, survey_points
+from bleepstore_backend_local.backup.targets.removal_marks import removal_mark
 
 from tests.support.memory_backups import URL
 

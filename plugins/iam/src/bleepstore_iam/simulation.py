@@ -20,7 +20,7 @@ from bleepstore.access import (
     Scope,
     User,
 )
-from bleepstore.admin.bucket_rights import SNAPSHOT_RIGHTS
+from bleepstore.admin.bucket_permissions import SNAPSHOT_PERMISSIONS
 from bleepstore.admin.minio_paths import creation_refusal
 from bleepstore.auth.policies.action_names import OF_OPERATIONS
 from bleepstore.auth.policies.actions import OF_VERSIONS
@@ -225,7 +225,7 @@ async def _request(
     operation = next(
         (row for row in call.operations if row.permission.action == needed and not row.per_key), None
     )
-    if of_snapshots := next((right for right in SNAPSHOT_RIGHTS if right.action == action), None):
+    if of_snapshots := next((right for right in SNAPSHOT_PERMISSIONS if right.action == action), None):
         operation = replace(call.x.operation, scope=Scope.BUCKET, permission=of_snapshots, loads=Load.BUCKET)
     if operation is None:
         instead = OF_OPERATIONS.get(action.lower())

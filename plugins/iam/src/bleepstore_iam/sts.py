@@ -14,7 +14,7 @@ from bleepstore.auth.policies.user_policy import check_user_policy, read_user_po
 from bleepstore.auth.refusal_reasons import caller_arn
 from bleepstore.auth.users.attached_policies import BuiltInPolicy
 from bleepstore.auth.users.permanent_keys import find_permanent_key
-from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, sealing_key
+from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, token_key
 from bleepstore.auth.users.sessions import FEDERATED, caller_id, describe_session
 from bleepstore.http.dates import iso_time
 from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
@@ -88,7 +88,7 @@ async def _new_session(
     expires = min(expires, parent.identity.expires or expires)
     # The clock may be behind that of the last restore, and older sessions are refused.
     claims = claims._replace(issued=max(claims.issued, await x.services.metadata.last_restore()))
-    key = sealing_key(parent.secret, store_id, parent.seq)
+    key = token_key(parent.secret, store_id, parent.seq)
     access_key, secret_key, token = issue(key, store_id, x.identity.access_key, expires, claims)
     # A presigned URL needs space for the token next to a long object key.
     limit = min(MAX_TOKEN_LENGTH, x.services.settings.server.limits.header_bytes // 2)

@@ -7,7 +7,7 @@ import sqlite3
 from collections.abc import Collection
 from pathlib import Path
 
-from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
+from bleepstore.sqlite.checksums.verification import find_damaged_rows_in_steps
 from bleepstore.sqlite.integrity import find_broken_structure, is_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread

@@ -17,7 +17,7 @@ from bleepstore.metadata import MetadataBusy, MetadataFailed, Refused
 from bleepstore.metadata.commands import Command, ForgetGarbage
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seals import checked_rows, keep_seals
+from bleepstore.sqlite.checksums.row_checksums import checked_rows, maintain_checksums
 from bleepstore.sqlite.disk_reserve import spends
 from bleepstore.sqlite.feature_levels import log_level
 from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
@@ -318,7 +318,7 @@ class Replica:
             source.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NODE, json.dumps(self._node)))
             with self._synced():
                 source.backup(self._connection)
-        keep_seals(self._connection)  # after a start on a full disk, it may have no triggers yet
+        maintain_checksums(self._connection)  # after a start on a full disk, it may have no triggers yet
         self.joined = True
         self.store_id = store
         self._reload()

@@ -29,7 +29,7 @@ from typing import Any
 from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
-from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.backfill import FillChecksums
 from bleepstore.sqlite.command_queue import CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.shrinking import Shrink
@@ -233,9 +233,9 @@ class LogWriter(CommandQueue):
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command. Raises MetadataBusy, MetadataFull, MetadataUnavailable."""
-        if isinstance(command, FillSeals) and not self._reserve.keep():
+        if isinstance(command, FillChecksums) and not self._reserve.keep():
             raise MetadataFull(DISK_FULL)
-        if isinstance(command, Shrink | FillSeals):
+        if isinstance(command, Shrink | FillChecksums):
             return asyncio.ensure_future(self.follower.execute_here(command))
         if self.halt and not self.has_failed:
             raise MetadataBusy(self.halt)

@@ -17,8 +17,8 @@ from bleepstore_metadata_raft.files import copy_problems as checks
 from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.member_requests import MemberRequests
-from bleepstore_metadata_raft.files.own_room import OwnRoom
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -61,7 +61,7 @@ class Node:
         client = Client(self.membership, SECRET, client_context(self.tls))
         notes = CopyNotes(self.root.with_name(f"{self.id}-copies"))
         disk = disk or self.disk
-        room = OwnRoom(disk, self.root.parent, log_bytes=0)
+        room = FreeSpace(disk, self.root.parent, log_bytes=0)
         return SpreadBackend(disk, client, notes, room, replicas=self.replicas, sync=self.sync)
 
     async def listen(self) -> None:

@@ -9,8 +9,8 @@ import pytest
 from bleepstore.storage import OutOfSpace, Unavailable
 from bleepstore.testing.storage import random_bytes
 from bleepstore_backend_local.blobs.staging import LocalStaged
-from bleepstore_metadata_raft.files import other_rooms, own_room
-from bleepstore_metadata_raft.files.own_room import Space, kept_for_metadata, least_for_metadata
+from bleepstore_metadata_raft.files import free_space, peer_space
+from bleepstore_metadata_raft.files.free_space import Space, kept_for_metadata, least_for_metadata
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.node_site import Site
@@ -26,8 +26,8 @@ NAMES = [f"{ending:032x}" for ending in range(256)]
 
 @pytest.fixture(autouse=True)
 def fresh_measurements(monkeypatch):
-    monkeypatch.setattr(own_room, "MAX_AGE", 0)
-    monkeypatch.setattr(other_rooms, "MAX_AGE", 0)
+    monkeypatch.setattr(free_space, "MAX_AGE", 0)
+    monkeypatch.setattr(peer_space, "MAX_AGE", 0)
 
 
 @contextlib.contextmanager
@@ -225,13 +225,13 @@ async def test_write_is_unavailable_if_a_node_that_may_have_room_is_down(cluster
 async def test_full_holder_gets_one_file_until_it_has_room(cluster, put, monkeypatch, is_earlier_release):
     if is_earlier_release:
         del cluster["b"].routes["GET", "/room"]
-    monkeypatch.setattr(other_rooms, "RETRY", 3600)
+    monkeypatch.setattr(peer_space, "RETRY", 3600)
     requests, names = count_requests(cluster["b"]), iter(held_by(cluster, "a", "b"))
     with full(cluster, "b"):
         for _ in range(6):
             assert cluster.having(await put(cluster["a"], b"data", name=next(names))) == {"a", "c"}
     assert requests["PUT", "/blobs"] == 1
-    monkeypatch.setattr(other_rooms, "RETRY", 0)
+    monkeypatch.setattr(peer_space, "RETRY", 0)
 
     async def b_gets_a_copy() -> bool:
         return "b" in cluster.having(await put(cluster["a"], b"data", name=next(names)))

@@ -6,10 +6,10 @@ import math
 import pytest
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from bleepstore.storage import OutOfSpace, Unavailable
-from bleepstore_metadata_raft.files import healing, other_rooms, own_room
+from bleepstore_metadata_raft.files import free_space, healing, peer_space
+from bleepstore_metadata_raft.files.free_space import Space, healing_space
 from bleepstore_metadata_raft.files.healing import Healing
 from bleepstore_metadata_raft.files.healing_pass import HealingPass
-from bleepstore_metadata_raft.files.own_room import Space, healing_space
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.roster import Roster
@@ -27,8 +27,8 @@ GIB = 1024**3
 def short_waits(monkeypatch):
     monkeypatch.setattr(healing, "POLL_INTERVAL", 0.02)
     monkeypatch.setattr(healing, "PAUSES", (0.02, 0.02))
-    monkeypatch.setattr(own_room, "MAX_AGE", 0)
-    monkeypatch.setattr(other_rooms, "MAX_AGE", 0)
+    monkeypatch.setattr(free_space, "MAX_AGE", 0)
+    monkeypatch.setattr(peer_space, "MAX_AGE", 0)
 
 
 @pytest.fixture
@@ -250,7 +250,7 @@ async def test_healing_stops_before_a_disk_is_nearly_full_and_resumes(cluster, w
         return [Space(free - used, size=GIB, has_metadata=True)]
 
     monkeypatch.setattr(cluster["c"].files.copies.room, "_spaces", spaces)
-    monkeypatch.setattr(own_room, "MAX_AGE", 600)
+    monkeypatch.setattr(free_space, "MAX_AGE", 600)
     await kill(cluster, "b")
     rounds.start("a", heal_after=0)
     problems = await rounds.wait_for_problems("healing-stopped")

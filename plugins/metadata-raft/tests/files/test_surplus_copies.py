@@ -7,8 +7,8 @@ import pytest
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.storage import Blob, Unavailable
 from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.letting_go import LettingGo
 from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.surplus_copies import LettingGo
 
 from tests.support.waiting import async_wait_for
 

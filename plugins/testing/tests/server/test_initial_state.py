@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 import boto3
 import pytest
-from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.ddl.seal_tables import seal
+from bleepstore.sqlite.checksums.verification import find_damaged_rows
+from bleepstore.sqlite.ddl.checksum_tables import row_checksum
 from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 from botocore.config import Config
@@ -56,7 +56,7 @@ def content(server):
     data = Path(server._folder, "data")
     tables = {}
     with closing(sqlite3.connect(f"file:{next(data.rglob('metadata.db'))}?mode=ro", uri=True)) as db:
-        db.create_function("seal", -1, seal)
+        db.create_function("seal", -1, row_checksum)
         assert find_damaged_rows(db) == []
         db.row_factory = sqlite3.Row
         db.execute("BEGIN")

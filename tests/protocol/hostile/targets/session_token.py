@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 from bleepstore.auth.policies.user_policy import required_policies
 from bleepstore.auth.users import session_tokens
-from bleepstore.auth.users.session_tokens import Claims, Credentials, issue, read_token, sealing_key
+from bleepstore.auth.users.session_tokens import Claims, Credentials, issue, read_token, token_key
 from bleepstore.auth.users.sessions import find_session
 from bleepstore.secret import Secret
 
@@ -15,7 +15,7 @@ from tests.protocol.hostile.harness import answered
 from tests.protocol.hostile.targets.sts_form import STORE, signed_exchange
 
 WORDS = (b"federated-user/", b"arn:aws:iam::aws:policy/read-only", b"#", b"[]", b"{}", b"\\ud800", b"[" * 500)
-KEY = sealing_key(Secret(KEYS[1]), STORE, 0)
+KEY = token_key(Secret(KEYS[1]), STORE, 0)
 
 
 def check(data: bytes) -> None:

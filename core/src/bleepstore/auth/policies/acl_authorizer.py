@@ -5,14 +5,14 @@ The owner of a bucket may do everything with the bucket, and remove every object
 object decides what its ACL grants. Only the account that began a multipart upload may upload its parts and
 complete it; the owner of the bucket may also list and abort them. The first account, which administers the
 server, may do all that the owner of a bucket or an object may. Where ACLs are disabled
-(``controls``), the owner of the bucket owns all objects, and others have no rights.
+(``acl_controls``), the owner of the bucket owns all objects, and others have no rights.
 """
 
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
 from bleepstore.auth.policies.acl import ALL_USERS, AUTHENTICATED_USERS, decode, is_public
-from bleepstore.auth.policies.controls import CONTROLS, ENFORCED, ownership, public_access
+from bleepstore.auth.policies.acl_controls import CONTROLS, ENFORCED, ownership, public_access
 from bleepstore.exchange import Access, Authorizer
 from bleepstore.metadata import UploadRecord
 

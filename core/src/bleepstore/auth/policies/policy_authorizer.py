@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from bleepstore.access import Accounts, Decision
+from bleepstore.auth.policies.acl_controls import ENFORCED, ownership, public_access
 from bleepstore.auth.policies.actions import OF_VERSIONS, OWN_SERVICE, POLICY, POLICY_ACTIONS, POLICY_USERS
-from bleepstore.auth.policies.controls import ENFORCED, ownership, public_access
 from bleepstore.auth.policies.policy_cache import PolicyCache
 from bleepstore.auth.policies.required_actions import required_actions
 from bleepstore.exchange import Access, Authorizer

@@ -7,8 +7,8 @@ meaning of public")
 from __future__ import annotations
 
 from bleepstore.auth.policies import acl
+from bleepstore.auth.policies.acl_controls import ENFORCED, ownership, public_access
 from bleepstore.auth.policies.actions import POLICY
-from bleepstore.auth.policies.controls import ENFORCED, ownership, public_access
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 

@@ -6,8 +6,8 @@ Authority: "Permissions" in https://docs.aws.amazon.com/AmazonS3/latest/API/API_
 from __future__ import annotations
 
 from bleepstore.auth.policies.acl import asks_for_private, grants_bucket_owner_alone, has_acl_headers
+from bleepstore.auth.policies.acl_controls import ENFORCED, ownership
 from bleepstore.auth.policies.actions import OF_VERSIONS
-from bleepstore.auth.policies.controls import ENFORCED, ownership
 from bleepstore.exchange import Access
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import VERSIONING

@@ -62,7 +62,7 @@ class Credentials(NamedTuple):
     token: Secret
 
 
-class SealedToken(NamedTuple):
+class SignedToken(NamedTuple):
     """A token of this store. Its seal is not verified yet."""
 
     parent: str
@@ -72,7 +72,7 @@ class SealedToken(NamedTuple):
     claims: bytes
 
     def open(self, key: bytes) -> tuple[Claims, Secret] | None:
-        """The claims and the secret key; ``None`` if the seal is wrong. ``key``: from :func:`sealing_key`."""
+        """The claims and the secret key; ``None`` if the seal is wrong. ``key``: from :func:`token_key`."""
         if not hmac.compare_digest(_seal(key, self.body), self.seal):
             return None
         claims = _read_claims(self.claims)
@@ -91,12 +91,12 @@ def _read_claims(data: bytes) -> Claims | None:
     return Claims(issued, name, resource, policy, tuple(managed)) if is_valid else None
 
 
-def sealing_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:
+def token_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:
     return _hmac(parent_secret.reveal().encode(), f"session {store_id} {seq}")
 
 
 def issue(key: bytes, store_id: str, parent: str, expires: int, claims: Claims) -> Credentials:
-    """New credentials. ``key``: from :func:`sealing_key`. ``parent``: an access key."""
+    """New credentials. ``key``: from :func:`token_key`. ``parent``: an access key."""
     head = _HEAD.pack(FORMAT, expires, secrets.token_bytes(8)) + f"{parent}\n".encode()
     body = _encoded(head + zlib.compress(compact(claims).encode(), wbits=_RAW))
     return Credentials(
@@ -104,7 +104,7 @@ def issue(key: bytes, store_id: str, parent: str, expires: int, claims: Claims) 
     )
 
 
-def read_token(token: str, access_key: str, store_id: str) -> SealedToken | None:
+def read_token(token: str, access_key: str, store_id: str) -> SignedToken | None:
     """``None`` if the token is damaged, or belongs to another temporary key or another store."""
     body, _, seal = token.partition(".")
     if len(token) > MAX_TOKEN_LENGTH or not token.isascii() or _access_key(store_id, body) != access_key:
@@ -113,7 +113,7 @@ def read_token(token: str, access_key: str, store_id: str) -> SealedToken | None
         data = base64.urlsafe_b64decode(body + "==")
         format_, expires, _ = _HEAD.unpack_from(data)
         parent, _, claims = data[_HEAD.size :].partition(b"\n")
-        return SealedToken(parent.decode(), expires, body, seal, claims) if format_ == FORMAT else None
+        return SignedToken(parent.decode(), expires, body, seal, claims) if format_ == FORMAT else None
     except (ValueError, struct.error):
         return None
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from bleepstore.access import Accounts, Identity, PolicyText, Session
 from bleepstore.auth.refusal_reasons import caller_arn, keep_evidence
 from bleepstore.auth.users.permanent_keys import RefusedKey, find_permanent_key
-from bleepstore.auth.users.session_tokens import PREFIX, Claims, read_token, sealing_key
+from bleepstore.auth.users.session_tokens import PREFIX, Claims, read_token, token_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import MetadataEngine
@@ -43,7 +43,7 @@ async def find_session(
             "the access key that requested the session was disabled or deleted, or its key file is missing"
         )
         raise error from None
-    opened = sealed.open(sealing_key(parent.secret, metadata.store_id, parent.seq))
+    opened = sealed.open(token_key(parent.secret, metadata.store_id, parent.seq))
     if opened is None:
         cause = "the session token is damaged, or the access key that requested it was changed"
         raise _invalid(f"{cause} or restored" if await metadata.last_restore() else cause)

@@ -272,7 +272,7 @@ class StoredUsers:
         """See :meth:`bleepstore.auth.users.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
         return self._key_file.seal(access_key, secret, make=not self._metadata.replicated)
 
-    async def seal_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
+    async def encrypt_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
         """Seal like :meth:`seal`, but do not replace a lost key file that other users need."""
         if not self._key_file.names() and (await self._without_secret()).key_file:
             return self._key_file.seal(access_key, secret, make=False)

@@ -11,7 +11,13 @@ import re
 
 from bleepstore import xml
 from bleepstore.auth.policies.acl import bucket_acl_from_headers, dialect_ignores_acls, has_acl_headers
-from bleepstore.auth.policies.controls import ENFORCED, OWNERSHIP, OWNERSHIPS, ownership, reject_public_acl
+from bleepstore.auth.policies.acl_controls import (
+    ENFORCED,
+    OWNERSHIP,
+    OWNERSHIPS,
+    ownership,
+    reject_public_acl,
+)
 from bleepstore.auth.policies.named_buckets import documents_of_owner
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.regions import CLASSIC_REGION, EUROPE, configured_region, location_of
@@ -26,7 +32,7 @@ from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.authorization import authorize_bucket
 from bleepstore.s3.bucket.bucket_tagging import BUCKET_TAGGING
 from bleepstore.s3.bucket.configuration import put_bucket_document
-from bleepstore.s3.bucket.creation_rights import (
+from bleepstore.s3.bucket.creation_permissions import (
     SET_ACL,
     authorize_creation,
     authorize_name,

@@ -1,4 +1,4 @@
-"""Object Ownership of a bucket. :mod:`bleepstore.auth.policies.controls` applies it to ACLs.
+"""Object Ownership of a bucket. :mod:`bleepstore.auth.policies.acl_controls` applies it to ACLs.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketOwnershipControls.html
 """
@@ -6,7 +6,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketOwnershi
 from __future__ import annotations
 
 from bleepstore.auth.policies.acl import dialect_ignores_acls
-from bleepstore.auth.policies.controls import ENFORCED, OWNERSHIP, OWNERSHIPS, are_acls_disabled
+from bleepstore.auth.policies.acl_controls import ENFORCED, OWNERSHIP, OWNERSHIPS, are_acls_disabled
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.s3.bucket.configuration import Configuration

@@ -6,8 +6,8 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.h
 
 from __future__ import annotations
 
+from bleepstore.auth.policies.acl_controls import public_access
 from bleepstore.auth.policies.actions import POLICY, POLICY_USERS
-from bleepstore.auth.policies.controls import public_access
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply

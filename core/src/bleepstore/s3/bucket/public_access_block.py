@@ -5,7 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutPublicAccessBl
 
 from __future__ import annotations
 
-from bleepstore.auth.policies.controls import PUBLIC_ACCESS
+from bleepstore.auth.policies.acl_controls import PUBLIC_ACCESS
 from bleepstore.exchange import Exchange
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml.shapes import PublicAccessBlockConfiguration

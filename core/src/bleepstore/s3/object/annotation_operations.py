@@ -16,7 +16,7 @@ from bleepstore.metadata.object_annotations import (
     DeleteAnnotation,
     PutAnnotation,
 )
-from bleepstore.objects.annotation_values import seal, unseal
+from bleepstore.objects.annotation_values import decrypt_value, encrypt_value
 from bleepstore.objects.store import DEFAULT_ALGORITHM
 from bleepstore.s3.annotation_rules import check_encryption, requested_name, requested_prefix
 from bleepstore.s3.authorization import authorize_again
@@ -56,7 +56,7 @@ async def put_object_annotation(x: Exchange) -> Reply:
             blob=x.services.new_id(),
             checksum=x.body.checksum,
         )
-        annotation, data = await seal(objects, plain, text, encryption)
+        annotation, data = await encrypt_value(objects, plain, text, encryption)
         attempts.append(annotation)
         return PutAnnotation(
             id=x.services.new_id(),
@@ -86,7 +86,7 @@ async def get_object_annotation(x: Exchange) -> Reply:
     headers |= {"content-type": "application/octet-stream", "last-modified": http_date(annotation.modified)}
     if x.headers.get("x-amz-checksum-mode", "").upper() == "ENABLED":
         headers |= checksum_headers(annotation.checksum)
-    return Reply(headers=headers, body=await unseal(x.services.objects, annotation, data))
+    return Reply(headers=headers, body=await decrypt_value(x.services.objects, annotation, data))
 
 
 async def list_object_annotations(x: Exchange) -> Reply:

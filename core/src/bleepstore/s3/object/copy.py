@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from bleepstore.auth.policies.controls import owner_and_acl
+from bleepstore.auth.policies.acl_controls import owner_and_acl
 from bleepstore.auth.policies.object_permissions import SET_NEW_TAGS
 from bleepstore.auth.policy_terms import request_tag_facts
 from bleepstore.errors import S3Error, invalid_argument

@@ -5,7 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectAcl.html
 
 from __future__ import annotations
 
-from bleepstore.auth.policies.controls import acl_document, reject_disabled_acls, requested_acl
+from bleepstore.auth.policies.acl_controls import acl_document, reject_disabled_acls, requested_acl
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.minio_calls import follows_minio

@@ -5,7 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html
 
 from __future__ import annotations
 
-from bleepstore.auth.policies.controls import owner_and_acl
+from bleepstore.auth.policies.acl_controls import owner_and_acl
 from bleepstore.errors import invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.conditions import write_condition

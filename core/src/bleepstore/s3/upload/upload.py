@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import secrets
 
-from bleepstore.auth.policies.controls import owner_and_acl
+from bleepstore.auth.policies.acl_controls import owner_and_acl
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.dates import parse_http_date

@@ -17,7 +17,7 @@ from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION, Place, 
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.checksums.row_checksums import check, check_where
 from bleepstore.sqlite.listings.key_ranges import LAST_TEXT, KeyRange
 from bleepstore.sqlite.rows import DELETE_INLINE, REPLICA_SEQ, dump_attributes
 

@@ -11,7 +11,7 @@ from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.sqlite.apply.overhead import OF_ANNOTATION
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, delete_all
+from bleepstore.sqlite.checksums.row_checksums import check, delete_all
 
 Place = tuple[int, bytes, int]
 """Bucket id, key and seq of a version."""

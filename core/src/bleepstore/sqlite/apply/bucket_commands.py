@@ -11,7 +11,7 @@ from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import BUCKET_CREATED, BUCKET_REMOVED
 from bleepstore.sqlite.apply import replication_progress, upload_parts, version_locks
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
-from bleepstore.sqlite.checksums.seals import check, checked_rows, delete_all
+from bleepstore.sqlite.checksums.row_checksums import check, checked_rows, delete_all
 from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 

@@ -17,7 +17,7 @@ from bleepstore.sqlite.apply import annotation_rows, overhead
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seals import check, check_where, sealed_tables
+from bleepstore.sqlite.checksums.row_checksums import check, check_where, checksummed_tables
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
     AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = :target AND key = c.key)"""
@@ -117,7 +117,7 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     # Else the copy of a damaged row would get a right seal.
     check_where(db, "current", "bucket_id = :source AND key BETWEEN :first AND :last", values)
     check_where(db, "copied_keys", "target = :target AND key BETWEEN :first AND :last", values)
-    is_checked = transaction.facts(source).annotated and "annotations" in sealed_tables(db)
+    is_checked = transaction.facts(source).annotated and "annotations" in checksummed_tables(db)
     if is_checked and db.execute(_HIDDEN_ANNOTATIONS, values).fetchone():
         raise DamagedRow("annotations")
     query = f"SELECT count(*), coalesce(sum(size), 0), count(segments) {_ROWS}"

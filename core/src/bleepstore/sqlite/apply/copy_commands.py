@@ -25,7 +25,7 @@ from bleepstore.metadata.restore_commands import SettleRestores
 from bleepstore.metadata.watch_commands import BUCKET_CREATED
 from bleepstore.sqlite.apply import bucket_commands, copied_rows, overhead
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.checksums.row_checksums import check, check_where
 from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
 
 INHERITED = (ENCRYPTION, "ownership", "public-access", TIERING_BY_DEFAULT)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from bleepstore.metadata.replication import IMPORT_PERIOD, IMPORTED
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 from bleepstore.sqlite.rows import DELETED_VERSION
 
 _RECORD = f"""

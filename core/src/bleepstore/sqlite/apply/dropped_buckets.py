@@ -9,8 +9,8 @@ from bleepstore.sqlite.apply import bucket_commands, key_versions
 from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, check_where
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import check, check_where
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 
 _NEXT_VERSION = f"""SELECT key, {{marker}},
         1 + max(parts, (SELECT count(*) FROM segments WHERE list = v.segments))
@@ -71,7 +71,9 @@ def drop_rows(transaction: Transaction, command: DropRows) -> bool:
         while left > 0 and (row := db.execute(query, (target,)).fetchone()):
             key, marker, rows, *columns = row
             check_where(db, table, f"bucket_id = ?1 ORDER BY {order} LIMIT 1", (target,))
-            check(db, table, *(target, key, columns[0])[: SEALED[table].width])  # as its deletion searches
+            check(
+                db, table, *(target, key, columns[0])[: CHECKSUMMED[table].width]
+            )  # as its deletion searches
             version = key_versions.Found(CurrentRow(*columns), marker == 1, query is _NEXT_CURRENT)
             key_versions.remove(transaction, write, key, version, seq)
             left -= rows

@@ -12,7 +12,7 @@ from bleepstore.sqlite.apply import key_versions, overhead, write_times
 from bleepstore.sqlite.apply.references import Span, add_segments, drop_bytes, release
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seals import checked_rows
+from bleepstore.sqlite.checksums.row_checksums import checked_rows
 from bleepstore.sqlite.rows import KEY_CHECKSUM, dump_attributes, key_checksum
 
 NO_PART = 0

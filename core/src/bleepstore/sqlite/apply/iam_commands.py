@@ -5,7 +5,7 @@ from __future__ import annotations
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 
 
 def put_iam_documents(transaction: Transaction, command: c.PutIamDocuments) -> None:

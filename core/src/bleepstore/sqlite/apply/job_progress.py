@@ -20,7 +20,7 @@ from bleepstore.metadata.job_records import (
 )
 from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.checksums.row_checksums import check, check_where
 
 FORGOTTEN_TASKS = 500
 """Tasks that one command deletes."""

@@ -10,7 +10,7 @@ import sqlite3
 
 from bleepstore.metadata import Reason, Refused
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 
 NOT_VERSIONED = "Versioning is not enabled for the bucket."
 

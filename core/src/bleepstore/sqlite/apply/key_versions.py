@@ -30,7 +30,7 @@ from bleepstore.sqlite.apply import (
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow, drop_list, release
 from bleepstore.sqlite.apply.replication_queue import Version
 from bleepstore.sqlite.apply.transaction import Transaction, Write
-from bleepstore.sqlite.checksums.seals import NEWEST, check, check_no_null, check_where, checked_rows
+from bleepstore.sqlite.checksums.row_checksums import NEWEST, check, check_no_null, check_where, checked_rows
 from bleepstore.sqlite.rows import (
     IS_NULL_VERSION,
     KEPT_SEQ,

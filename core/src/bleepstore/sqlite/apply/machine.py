@@ -13,7 +13,7 @@ from typing import Any
 from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
@@ -44,7 +44,7 @@ from bleepstore.sqlite.apply import (
     write_intents,
 )
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seal_filling import FillSeals, fill_seals
+from bleepstore.sqlite.checksums.backfill import FillChecksums, fill_checksums
 from bleepstore.sqlite.shrinking import Shrink, shrink
 
 APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
@@ -108,7 +108,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     DropBucket: dropped_buckets.drop_bucket,
     DropRows: dropped_buckets.drop_rows,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
-    FillSeals: lambda transaction, command: fill_seals(transaction.connection, command),
+    FillChecksums: lambda transaction, command: fill_checksums(transaction.connection, command),
 }
 
 REMEMBERED_ENTRIES = 1_000_000

@@ -12,7 +12,7 @@ from bleepstore.metadata.rename_commands import SOURCE_HEADER, TOKEN_LIFETIME, R
 from bleepstore.sqlite.apply import annotation_rows, key_versions, overhead, write_intents
 from bleepstore.sqlite.apply.references import CurrentRow, shared_row
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 
 MAX_TOKENS = 100_000
 """Number of rows in ``rename_tokens``: about 10 MB. All nodes of a cluster must have the same limit."""

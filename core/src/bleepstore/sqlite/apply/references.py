@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 from bleepstore.metadata.encryption import Encryption, stored_size
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seals import check, check_where, delete_all, sealed_tables
-from bleepstore.sqlite.ddl.seal_tables import SEALED, fits
+from bleepstore.sqlite.checksums.row_checksums import check, check_where, checksummed_tables, delete_all
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, fits
 from bleepstore.sqlite.rows import DELETE_INLINE
 
 INLINE, STORED = 1, 0
@@ -34,11 +34,11 @@ _REFS = """SELECT iif(+id = ?1, refs, NULL) FROM blobs WHERE id = ?1
 _SHARED_BY_SEALS = """SELECT count(*) FILTER (WHERE b.id IS NULL AND s.token IS NULL), count(b.id)
     FROM segments s LEFT JOIN blobs_seals b ON b.id = s.blob WHERE s.list = ?"""
 """The seals say how many segments of a list have a blob of their own, and how many share one."""
-_SPANS = f"""SELECT {SEALED["segments"].columns},
+_SPANS = f"""SELECT {CHECKSUMMED["segments"].columns},
         (SELECT seal FROM segments_seals WHERE list = ?1 AND part = s.part AND n = s.n)
     FROM segments s WHERE list = ?1 AND start < ?3
         AND start >= (SELECT max(start) FROM segments WHERE list = ?1 AND start <= ?2) ORDER BY start"""
-_SPANS_WITHOUT_INDEX = f"""SELECT {SEALED["segments"].columns}, NULL FROM segments
+_SPANS_WITHOUT_INDEX = f"""SELECT {CHECKSUMMED["segments"].columns}, NULL FROM segments
     WHERE list = ?1 AND +start < ?3 AND start + length > ?2 ORDER BY part, n"""
 
 
@@ -196,7 +196,7 @@ def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     ).fetchall()
     # Next to a damaged key, each of these searches can find other rows.
     expected = connection.execute(_SHARED_BY_SEALS, (segments,)).fetchone()
-    if (unshared, len(shared)) != expected and "blobs" in sealed_tables(connection):
+    if (unshared, len(shared)) != expected and "blobs" in checksummed_tables(connection):
         raise DamagedRow("blobs")
     for blob, token in shared:
         release(connection, seq, blob, token, STORED)

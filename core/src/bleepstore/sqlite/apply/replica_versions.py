@@ -19,7 +19,7 @@ from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.key_versions import GAP
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
-from bleepstore.sqlite.checksums import seals
+from bleepstore.sqlite.checksums import row_checksums
 from bleepstore.sqlite.rows import IMPORTED_VERSION
 
 STEP = 16
@@ -83,7 +83,7 @@ def _finish(
     """Date the version below an imported one, and queue the imported one."""
     if replica.follows is not None:
         values = write.bucket, write.key.encode(), seq, replica.modified, replica.follows
-        seals.check_where(transaction.connection, "history", _NEXT_OLDER, values[:3])
+        row_checksums.check_where(transaction.connection, "history", _NEXT_OLDER, values[:3])
         transaction.connection.execute(_DATE_REPLACED, values)
     if replica.imported:
         version = replication_queue.Version(write.key, seq, replica.modified, properties)
@@ -114,17 +114,19 @@ def _seq_below_newer(transaction: Transaction, bucket: int, key: bytes, replica:
     """
     above: int | None = None
     is_newer = True
-    seals.check(transaction.connection, "current", bucket, key)
-    seals.check_where(transaction.connection, "history", seals.NEWEST, (bucket, key))
+    row_checksums.check(transaction.connection, "current", bucket, key)
+    row_checksums.check_where(transaction.connection, "history", row_checksums.NEWEST, (bucket, key))
     with closing(transaction.connection.execute(_NEWEST_FIRST, (bucket, key))) as rows:
         for seq, modified, version in rows:
             # The rows down to this one decide. A hidden row shifts the rows against their seals.
-            seals.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or seq + 1))
+            row_checksums.check_where(
+                transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or seq + 1)
+            )
             is_newer = is_newer and (modified, version) > (replica.modified, replica.version)
             if not is_newer and (above is None or above - seq > 1):
                 return None if above is None else _between(seq, above)
             above = seq
-    seals.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or 0))
+    row_checksums.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or 0))
     if above == 1:
         raise Refused(Reason.BUCKET_STATE, NO_ROOM)
     return None if above is None else _between(max(above - GAP, 0), above)

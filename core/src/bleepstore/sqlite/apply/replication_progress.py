@@ -13,7 +13,7 @@ from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.replication_queue import VERSION
 from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.checksums.row_checksums import check, check_where
 from bleepstore.sqlite.listings.key_ranges import KeyRange
 
 FAILURE_EVENT = "s3:Replication:OperationFailedReplication"

@@ -12,7 +12,7 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import ACL, ANNOTATIONS, DATA, PENDING, TAGS, UNSUPPORTED
 from bleepstore.metadata.replication_rules import ParsedReplicationRule
 from bleepstore.sqlite.apply.transaction import Transaction, Write
-from bleepstore.sqlite.checksums.seals import check, check_where, checked_rows
+from bleepstore.sqlite.checksums.row_checksums import check, check_where, checked_rows
 from bleepstore.sqlite.rows import OF_KEPT_ID, PROPERTY_COLUMNS, load_properties
 
 VERSION = "bucket_id = ? AND key = ? AND seq = ?"

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 from bleepstore.sqlite.integrity import is_damage, record_damage
 
 

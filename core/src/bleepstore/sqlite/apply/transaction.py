@@ -20,15 +20,15 @@ from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, 
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
-from bleepstore.sqlite.checksums.seals import begin_seals, check, checked_rows
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.row_checksums import begin_checksums, check, checked_rows
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""
 REFUSED_PREFIX = "dialect/refused_key_prefix"
 """Name of the row in ``notes`` with :attr:`Transaction.refused_key_prefix`."""
-_CURRENT = f"""SELECT seal({SEALED["current"].columns})
+_CURRENT = f"""SELECT seal({CHECKSUMMED["current"].columns})
         = (SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2), {CURRENT_COLUMNS}
     FROM current WHERE bucket_id = ?1 AND key = ?2
     UNION ALL SELECT FALSE{", NULL" * len(CurrentRow._fields)} FROM current_seals
@@ -73,7 +73,7 @@ class Transaction:
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        begin_seals(connection)
+        begin_checksums(connection)
         self.connection = connection
         self.seq = 0
         """Sequence number of the last command that changed the database."""

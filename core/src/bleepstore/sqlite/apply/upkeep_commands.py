@@ -7,7 +7,7 @@ import json
 from zlib_ng.zlib_ng import crc32
 
 from bleepstore.metadata import commands as c
-from bleepstore.metadata._inline_mending import MendInline
+from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.rows import DELETE_INLINE
 

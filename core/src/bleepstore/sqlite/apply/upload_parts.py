@@ -23,7 +23,7 @@ from bleepstore.sqlite.apply.references import (
     drop_upload,
 )
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
-from bleepstore.sqlite.checksums.seals import check, checked_rows
+from bleepstore.sqlite.checksums.row_checksums import check, checked_rows
 from bleepstore.sqlite.rows import (
     PROPERTY_COLUMNS,
     UPLOAD_COLUMNS,

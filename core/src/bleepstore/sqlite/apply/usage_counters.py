@@ -13,7 +13,7 @@ import sqlite3
 from bleepstore.metadata import Usage
 from bleepstore.metadata.commands import COPY_LEVEL, QUOTA_LEVEL
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 from bleepstore.sqlite.ddl.copy_tables import RESERVED
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 

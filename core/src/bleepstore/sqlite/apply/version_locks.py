@@ -13,7 +13,7 @@ from bleepstore.metadata import Lock, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.default_retention import COMPLIANCE, OBJECT_LOCK, load_default
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.row_checksums import check
 from bleepstore.sqlite.rows import LOCK, lock_record
 
 ENABLED = b"Enabled"

@@ -18,7 +18,7 @@ from bleepstore.sqlite.apply.overhead import of_upload
 from bleepstore.sqlite.apply.preconditions import check, check_deletion, only_version
 from bleepstore.sqlite.apply.references import LIST_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums import seals
+from bleepstore.sqlite.checksums import row_checksums
 
 
 def reserve(transaction: Transaction, command: c.Reserve) -> Reserved:
@@ -62,7 +62,7 @@ def record(
         expected = Reserved(blob=row.blob, token=row.token or "", seq=row.seq, size=row.size)
         # The commit changes these rows. It would fail after the object has changed upstream.
         for table in LIST_COLUMNS if row.segments is not None else ():
-            seals.check(db, table, row.segments)
+            row_checksums.check(db, table, row.segments)
     db.execute(
         "INSERT INTO intents (bucket_id, key, reservation, holder, fingerprint, token, seq, at, upload, "
         "command, growth) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -105,7 +105,7 @@ def _check_quota(
     else:
         more, size = key_versions.growth(transaction, command, command.content.size, command.properties, row)
     if transaction.applied:  # a damaged intent could change the result on this node only
-        seals.check_where(db, "intents", "TRUE", ())
+        row_checksums.check_where(db, "intents", "TRUE", ())
     for used in limited:
         objects, others = db.execute(
             "SELECT coalesce(sum(i.seq = 0), 0), coalesce(sum(i.growth), 0) "
@@ -127,7 +127,7 @@ def release(transaction: Transaction, command: c.Release) -> bool:
 
 def find(connection: sqlite3.Connection, bucket: int, key: bytes) -> str | None:
     """The name of the intent on a key, if it has one."""
-    seals.check(connection, "intents", bucket, key)
+    row_checksums.check(connection, "intents", bucket, key)
     row = connection.execute(
         "SELECT reservation FROM intents WHERE bucket_id = ? AND key = ?", (bucket, key)
     ).fetchone()
@@ -141,7 +141,7 @@ def end(connection: sqlite3.Connection, bucket: int, key: bytes, reservation: st
 
 
 def _remove(connection: sqlite3.Connection, bucket: int, key: bytes, reservation: str) -> bool:
-    seals.check(connection, "intents", bucket, key)
+    row_checksums.check(connection, "intents", bucket, key)
     removed = connection.execute(
         "DELETE FROM intents WHERE bucket_id = ? AND key = ? AND reservation = ?", (bucket, key, reservation)
     )
@@ -150,7 +150,7 @@ def _remove(connection: sqlite3.Connection, bucket: int, key: bytes, reservation
 
 def check_upload(connection: sqlite3.Connection, bucket: int, key: bytes, upload: str) -> None:
     """Raises Refused HELD while an intent would complete an upload."""
-    seals.check(connection, "intents", bucket, key)
+    row_checksums.check(connection, "intents", bucket, key)
     row = connection.execute(
         "SELECT reservation FROM intents WHERE bucket_id = ? AND key = ? AND upload = ?",
         (bucket, key, upload),

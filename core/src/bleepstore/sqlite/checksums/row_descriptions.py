@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from bleepstore.sqlite.checksums.damaged_values import MISMATCH, any_text
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 
 _BUCKET_COLUMNS = {"buckets": "id", "bucket_copies": "target", "copied_keys": "target"}
 """In other tables, the id of the bucket is ``bucket_id``."""
@@ -66,7 +66,7 @@ def _holders(database: sqlite3.Connection, query: str, values: Collection[Any]) 
 
 
 def _subject(database: sqlite3.Connection, row: DamagedKey, holders: dict[Any, str]) -> str | None:
-    values = dict(zip(SEALED[row.table].keys.split(", "), row.key, strict=True))
+    values = dict(zip(CHECKSUMMED[row.table].keys.split(", "), row.key, strict=True))
     bucket = values.get(_BUCKET_COLUMNS.get(row.table, "bucket_id"))
     if (holder := holders.get(row.key[0])) and row.table in ("segments", "parts", "blobs"):
         return (

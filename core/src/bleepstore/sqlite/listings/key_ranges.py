@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 from bleepstore.sqlite.checksums.damaged_values import any_text
-from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.checksums.row_checksums import checksummed_tables
 from bleepstore.sqlite.integrity import is_damage
 
 Key: TypeAlias = tuple[Any, ...]
@@ -50,7 +50,7 @@ class KeyRange(NamedTuple):
 
     def keys(self, db: sqlite3.Connection, limit: int) -> list[Key]:
         """The first keys that have a row or a seal."""
-        sealed = sealed_tables(db)
+        sealed = checksummed_tables(db)
         types = [*map(type, self.first)]
         keys = set[Key]()
         with any_text(db):

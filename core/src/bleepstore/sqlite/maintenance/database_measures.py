@@ -7,9 +7,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from bleepstore.metadata import MetadataUnavailable
-from bleepstore.sqlite.checksums.seal_filling import UNFINISHED
-from bleepstore.sqlite.checksums.seals import TRUSTED
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.checksums.backfill import UNFINISHED
+from bleepstore.sqlite.checksums.row_checksums import TRUSTED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.reader import Reader
 from bleepstore.storage import Measure, disk_measures
 
@@ -42,7 +42,7 @@ def seal_measures(reader: Reader) -> Sequence[Measure]:
     """The part of the rows that have seals."""
     progress = 0.0
     with suppress(MetadataUnavailable):  # an older backup lacks the table
-        if (trusted := reader.few_rows(TRUSTED, ())) == [(len(SEALED),)]:
+        if (trusted := reader.few_rows(TRUSTED, ())) == [(len(CHECKSUMMED),)]:
             progress = 1.0
         elif trusted:
             for done, total in reader.few_rows(UNFINISHED, ()):

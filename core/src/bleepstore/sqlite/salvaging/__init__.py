@@ -9,7 +9,7 @@ file themselves, by https://www.sqlite.org/fileformat2.html::
     table_shapes     the columns of each table, and checks of single rows
     page_trees       the pages of each table in order, and where some are missing
     readable_rows    the rows of each table, and the ranges of keys in which some are missing
-    stored_seals     the seals of a table, if they are trusted
+    stored_checksums     the seals of a table, if they are trusted
     checked_rows     the rows that match their seals, also after a correction; moved_versions helps with it
     named_rows       findings about single rows
     row_import       copies these rows, and those of a backup that fall into the ranges

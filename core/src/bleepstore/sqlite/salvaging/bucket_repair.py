@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 
+from bleepstore.auth.policies.acl_controls import ENFORCED, OWNERSHIP, PUBLIC_ACCESS
 from bleepstore.auth.policies.actions import POLICY, POLICY_USERS
-from bleepstore.auth.policies.controls import ENFORCED, OWNERSHIP, PUBLIC_ACCESS
 from bleepstore.auth.policies.named_buckets import NEEDS_OWNER
 from bleepstore.metadata._default_class import TIERING_BY_DEFAULT
 from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
-from bleepstore.sqlite.ddl.seal_tables import SEALED, seal
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, row_checksum
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import LAST, Entry, Gap, TableRows
-from bleepstore.sqlite.salvaging.stored_seals import Seal, StoredSeals
+from bleepstore.sqlite.salvaging.stored_checksums import Seal, StoredChecksums
 from bleepstore.sqlite.salvaging.table_shapes import Key, Row
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, record_values
 
@@ -41,8 +41,8 @@ class CheckedRows(TableRows):
 
     def __init__(self, trees: PageTrees, table: str, database: sqlite3.Connection, prefix: str) -> None:
         super().__init__(trees, table)
-        self._seals = StoredSeals(trees, self.shape, database, f"{prefix}_seals_of_{table}")
-        self._columns = SEALED[table].columns.split(", ")
+        self._seals = StoredChecksums(trees, self.shape, database, f"{prefix}_seals_of_{table}")
+        self._columns = CHECKSUMMED[table].columns.split(", ")
         self._suspects: list[Record] = []
         self._has_misplaced = False
         self.damaged: dict[Key, Row] = {}
@@ -78,7 +78,7 @@ class CheckedRows(TableRows):
             self._suspects.append(Record(page.payload(cell), cell.rowid, None))
 
     def missing(self, *prefix: object) -> Iterator[Key]:
-        return (seal.key for seal in self._seals.left(*prefix))
+        return (row_checksum.key for row_checksum in self._seals.left(*prefix))
 
     def is_in_gap(self, key: Key) -> bool:
         return any(self._seals.left(*key)) or (super().is_in_gap(key) and self._may_lack_seal(key))
@@ -94,7 +94,7 @@ class CheckedRows(TableRows):
         super()._note_misplaced(entry, last, following)
 
     def _seal(self, row: Row) -> int:
-        return seal(*[row[name] for name in self._columns])
+        return row_checksum(*[row[name] for name in self._columns])
 
     def _take(self, row: Row | None) -> bool:
         """Whether a row is usable, and matches a seal that no other row has matched."""
@@ -142,7 +142,7 @@ class CheckedRows(TableRows):
 
         ``saved``: the rows of a backup, which may be damaged. It is read only if seals are left.
         """
-        unmatched = sum(not seal.is_doubtful for seal in self._seals.left())
+        unmatched = sum(not row_checksum.is_doubtful for row_checksum in self._seals.left())
         suspected = sum(record.row is not None for record in self._suspects)
         for row, how in chain(self._with_damaged_seals(), self._matching(saved), self._corrected()):
             self.recovered[how] += 1
@@ -159,12 +159,24 @@ class CheckedRows(TableRows):
     def _with_damaged_seals(self) -> Iterator[tuple[Row, str]]:
         """A flipped bit in a row changes more than one bit of its CRC."""
         values = {self._seal(record.row) for record in self._suspects if record.row is not None}
-        moved = {seal.value: seal for seal in self._seals.left() if seal.value in values} if values else {}
+        moved = (
+            {
+                row_checksum.value: row_checksum
+                for row_checksum in self._seals.left()
+                if row_checksum.value in values
+            }
+            if values
+            else {}
+        )
         suspects, self._suspects = self._suspects, []
         for record in suspects:
             if (row := record.row) is not None:
                 value = self._seal(row)
-                own = (seal for seal in list(self._seals.left(*self.shape.key(row))) if _is_near(seal, value))
+                own = (
+                    row_checksum
+                    for row_checksum in list(self._seals.left(*self.shape.key(row)))
+                    if _is_near(row_checksum, value)
+                )
                 if (hit := next(own, moved.get(value))) is not None and self._seals.take(hit.key, hit.value):
                     yield row, SEAL_HIT
                     continue
@@ -218,7 +230,7 @@ class CheckedRows(TableRows):
         for row in filter(None, (record.row for record in self._suspects)):
             key = self.shape.key(row)
             own = list(self._seals.left(*key))
-            if any(not seal.is_doubtful for seal in own):
+            if any(not row_checksum.is_doubtful for row_checksum in own):
                 continue
             if self._has_lost_seal(key):
                 yield row

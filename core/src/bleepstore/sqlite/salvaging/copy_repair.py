@@ -9,7 +9,7 @@ import json
 from collections import Counter
 from collections.abc import Collection
 
-from bleepstore.auth.policies.controls import ENFORCED, OWNERSHIP
+from bleepstore.auth.policies.acl_controls import ENFORCED, OWNERSHIP
 from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN, SNAPSHOT, CopyOf
 from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.metadata.object_annotations import ANNOTATED

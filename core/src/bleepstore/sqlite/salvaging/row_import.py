@@ -20,7 +20,7 @@ from bleepstore.sqlite.salvaging.moved_versions import saved_forms
 from bleepstore.sqlite.salvaging.named_rows import OF_LISTS, row_finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import Gap, TableRows
-from bleepstore.sqlite.salvaging.stored_seals import trusted_tables
+from bleepstore.sqlite.salvaging.stored_checksums import trusted_tables
 from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Row, table_shapes
 
 BACKUP, STRAY, MISPLACED, UNCONFIRMED = 0, 1, 2, 3

@@ -18,7 +18,7 @@ from bleepstore.metadata.bucket_copies import COPY_OF, FORK, HIDDEN, SNAPSHOT, C
 from bleepstore.metadata.codec import decode
 from bleepstore.metadata.default_retention import MODES, OBJECT_LOCK, load_default
 from bleepstore.metadata.version_ids import VERSIONING
-from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.ddl.tables import DDL, LATER_COLUMNS
 from bleepstore.sqlite.rows import load_attributes, load_checksum
 
@@ -132,7 +132,7 @@ SEAL_PROGRESS = Shape(
 @cache
 def seal_shapes() -> Mapping[str, Shape]:
     shapes = {SEAL_PROGRESS.name: SEAL_PROGRESS}
-    for table, sealed in SEALED.items():
+    for table, sealed in CHECKSUMMED.items():
         typed = (column.split() for column in f"{sealed.typed_keys}, seal INTEGER, mark TEXT".split(", "))
         columns = [Column(name, kind) for name, kind in typed]
         shapes[f"{table}_seals"] = Shape(f"{table}_seals", columns, sealed.keys.split(", "))

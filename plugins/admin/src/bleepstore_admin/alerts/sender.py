@@ -22,9 +22,9 @@ from bleepstore.plugin import BackgroundTask
 from bleepstore.problems import NodeStatus, Problem
 
 from bleepstore_admin.alerts.alert_settings import AlertSettings
-from bleepstore_admin.alerts.announced import Announced
 from bleepstore_admin.alerts.changes import Change, ChangeFinder
 from bleepstore_admin.alerts.messages import FULL_SIZE, Message, first_message, test_message
+from bleepstore_admin.alerts.open_alerts import Announced
 from bleepstore_admin.alerts.receiver import Fault, Receiver
 from bleepstore_admin.calls.alert_calls import AlertTest
 

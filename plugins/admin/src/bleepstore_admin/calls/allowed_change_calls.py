@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import LIST_BUCKET, SNAPSHOT_RIGHTS, snapshot_refusal
+from bleepstore.admin.bucket_permissions import LIST_BUCKET, SNAPSHOT_PERMISSIONS, snapshot_refusal
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide
 from bleepstore.auth.policy_terms import ARN
@@ -105,10 +105,10 @@ async def list_bucket_rights(call: Call) -> Json:
     if call.services.objects.keeps_versions:
         allowed += [
             one.action
-            async for one in in_turns(SNAPSHOT_RIGHTS)
+            async for one in in_turns(SNAPSHOT_PERMISSIONS)
             if await snapshot_refusal(call.exchange, bucket, one) is None
         ]
-    checked = (*CHANGES, *SNAPSHOT_RIGHTS, *PROPERTY_CHANGES)
+    checked = (*CHANGES, *SNAPSHOT_PERMISSIONS, *PROPERTY_CHANGES)
     refused = [one.action for one in checked if one.action not in allowed]
     reply: dict[str, Any] = {"actions": allowed, "refused": refused}
     if "s3:DeleteObject" in allowed:  # the reply to a deletion shows this state anyway

@@ -6,7 +6,7 @@ has columns, because writing and parsing a JSON object for each entry takes seve
 
 from __future__ import annotations
 
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import Call, CallSpec, Json
 from bleepstore.metadata.columns import ObjectColumns

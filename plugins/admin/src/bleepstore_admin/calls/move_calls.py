@@ -10,7 +10,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, cast
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
 from bleepstore.exchange import Access
@@ -49,7 +49,7 @@ async def check_move_quota(call: Call) -> Json:
 
 async def check_move_rights(call: Call) -> Json:
     """CheckMoveRights: who loses or gains access if ``folders`` of the bucket move to ``destination``."""
-    from bleepstore.auth.policies.moved_rights import changed_rights
+    from bleepstore.auth.policies.moved_permissions import changed_permissions
 
     pairs = _pairs(call, "folders")
     prefix = call.query.get("prefix", "")
@@ -63,7 +63,7 @@ async def check_move_rights(call: Call) -> Json:
         and (source.id == target.id or await _may_use(call, target, new))
     ]
     changes, has_names = (
-        await changed_rights(call.exchange, source, target, movable),
+        await changed_permissions(call.exchange, source, target, movable),
         await _lists_users(call),
     )
     return {

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies, is_allowed
 from bleepstore.auth.policies.object_permissions import READ_OBJECT

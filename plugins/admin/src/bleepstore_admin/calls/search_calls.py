@@ -6,7 +6,7 @@ nothing was found yet. So a search ends when its client has left, or its user ty
 
 from __future__ import annotations
 
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import Search

@@ -10,8 +10,8 @@ from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
 from bleepstore.terminal import format_time
 
-from bleepstore_admin.tracing.missing_right import missing_right
-from bleepstore_admin.tracing.sentences import Cause, listed
+from bleepstore_admin.tracing.cause_text import Cause, listed
+from bleepstore_admin.tracing.missing_permission import missing_right
 
 _MISSING = {"": "", "the object does not exist, and ": "object", "the source does not exist, and ": "source"}
 """The object that does not exist, by the words before the rule in ``Exchange.refusal``."""

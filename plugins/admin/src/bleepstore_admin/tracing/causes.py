@@ -10,9 +10,9 @@ from bleepstore.exchange import Exchange
 from bleepstore.http import unknown_domain
 
 from bleepstore_admin.tracing.access_denied import batch_delete_cause, denial_cause
+from bleepstore_admin.tracing.cause_text import MAX_CAUSE, Cause, joined, plain
 from bleepstore_admin.tracing.damaged_link import damaged_link
 from bleepstore_admin.tracing.refused_preflight import refused_preflight
-from bleepstore_admin.tracing.sentences import MAX_CAUSE, Cause, joined, plain
 from bleepstore_admin.tracing.unknown_key import unknown_key
 from bleepstore_admin.tracing.wrong_signatures import HostsOfKey, signature_cause
 

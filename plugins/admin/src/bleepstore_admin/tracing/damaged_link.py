@@ -6,7 +6,7 @@ import re
 
 from bleepstore.exchange import Exchange
 
-from bleepstore_admin.tracing.sentences import listed
+from bleepstore_admin.tracing.cause_text import listed
 
 _REQUIRED = (
     tuple(

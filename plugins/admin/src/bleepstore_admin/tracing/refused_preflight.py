@@ -8,8 +8,8 @@ from typing import Protocol
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
 
-from bleepstore_admin.tracing.right_probes import without_waiting
-from bleepstore_admin.tracing.sentences import joined, listed, quoted
+from bleepstore_admin.tracing.cause_text import joined, listed, quoted
+from bleepstore_admin.tracing.permission_probes import without_waiting
 
 
 class _Patterns(Protocol):

@@ -16,7 +16,7 @@ from bleepstore.exchange import Exchange
 from bleepstore.http.address import hostname
 from bleepstore.secret import Secret
 
-from bleepstore_admin.tracing.sentences import listed, quoted
+from bleepstore_admin.tracing.cause_text import listed, quoted
 
 MAX_HOSTS = 14
 USUAL_TYPES = (

@@ -13,9 +13,9 @@ from bleepstore.auth.users.session_tokens import PREFIX
 from bleepstore.exchange import Exchange
 from bleepstore.terminal import format_time
 
+from bleepstore_admin.tracing.cause_text import command, joined, quoted
 from bleepstore_admin.tracing.details import shown_key
-from bleepstore_admin.tracing.right_probes import without_waiting
-from bleepstore_admin.tracing.sentences import command, joined, quoted
+from bleepstore_admin.tracing.permission_probes import without_waiting
 
 _TEMPORARY_LENGTH = 20
 _PADDING = " \t\r\n\"'"

@@ -17,8 +17,8 @@ from bleepstore.auth.signatures.proxy_changes import original_values
 from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim
 from bleepstore.exchange import Exchange
 
+from bleepstore_admin.tracing.cause_text import Cause, quoted
 from bleepstore_admin.tracing.details import header, shortened
-from bleepstore_admin.tracing.sentences import Cause, quoted
 from bleepstore_admin.tracing.signature_guesses import Guess, Signed, guesses, secret_guesses
 
 HostsOfKey: TypeAlias = Callable[[str], Sequence[str]]

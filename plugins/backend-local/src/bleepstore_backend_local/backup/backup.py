@@ -41,13 +41,13 @@ from bleepstore.terminal import (
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import remove_others, started, unshare_lock
+from bleepstore_backend_local.backup.copy_from_disks import GatheringCopy, Incomplete
 from bleepstore_backend_local.backup.destination import (
     FILE_URL,
     Destination,
     only_metadata,
     place_warnings,
 )
-from bleepstore_backend_local.backup.earlier import keep_good_data
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
@@ -61,7 +61,7 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
     summary,
 )
-from bleepstore_backend_local.backup.gathering import GatheringCopy, Incomplete
+from bleepstore_backend_local.backup.intact_data import keep_good_data
 from bleepstore_backend_local.backup.notes import Notes, read_notes, write_notes
 from bleepstore_backend_local.backup.restorable_copy import damage_behind, make_restorable, salvage_remedy
 from bleepstore_backend_local.backup.run_record import (
@@ -170,7 +170,7 @@ def run(options: Namespace) -> int:
             raise CommandFailed("DEST is required: name a folder or a URL, or give --config with backup.to")
     _check_options(options)
     if is_url(options.destination):
-        from bleepstore_backend_local.backup.target.backup_command import back_up_to_url
+        from bleepstore_backend_local.backup.targets.backup_command import back_up_to_url
 
         return back_up_to_url(options, database, objects)
     given, options.destination = options.destination, Path(options.destination)

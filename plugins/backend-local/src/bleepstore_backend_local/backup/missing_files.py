@@ -21,7 +21,7 @@ from bleepstore.metadata import Holder
 from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.copying import garbage_kept
-from bleepstore.sqlite.maintenance.inline_mending import InlineMending
+from bleepstore.sqlite.maintenance.inline_repair import InlineMending
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage import (
@@ -38,6 +38,7 @@ from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, forma
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BATCH, in_groups, sync_blob_folders
+from bleepstore_backend_local.backup.copy_to_disks import BAD, copy_from_backup, replace_from_backup
 from bleepstore_backend_local.backup.folder import OBJECTS, check_owner, id_of_objects, locked, store_id
 from bleepstore_backend_local.backup.missing_inline import (
     NO_INTACT_COPY,
@@ -48,7 +49,6 @@ from bleepstore_backend_local.backup.missing_inline import (
 )
 from bleepstore_backend_local.backup.missing_keys import RestoredKeys, SavedKeys, keys_in_folder, restore_keys
 from bleepstore_backend_local.backup.restore import NewStore
-from bleepstore_backend_local.backup.spreading import BAD, copy_from_backup, replace_from_backup
 from bleepstore_backend_local.disks.further_disk import DiskMissing
 from bleepstore_backend_local.disks.store_settings import disk_timeout
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from bleepstore.metadata import MetadataBusy, MetadataFailed
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.foreign_schema import check_schema
-from bleepstore.sqlite.maintenance.inline_mending import InlineMending, intact_inline
+from bleepstore.sqlite.maintenance.inline_repair import InlineMending, intact_inline
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed, print_error
 

@@ -42,6 +42,7 @@ from bleepstore.terminal import DONE, FOUND, CommandFailed, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import RestoringCopy, started
+from bleepstore_backend_local.backup.copy_to_disks import SpreadingCopy
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
@@ -60,7 +61,6 @@ from bleepstore_backend_local.backup.restored_damage import RestoredDamage
 from bleepstore_backend_local.backup.restored_disks import attach_disks, check_disks
 from bleepstore_backend_local.backup.restored_rules import acting_rules
 from bleepstore_backend_local.backup.saved_keys import check_restored_keys
-from bleepstore_backend_local.backup.spreading import SpreadingCopy
 from bleepstore_backend_local.backup.trial import FREE_PORTS, TRIAL, begin_trial, is_trial_restore
 from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_files
 from bleepstore_backend_local.blobs.root_files import DISK_LIST

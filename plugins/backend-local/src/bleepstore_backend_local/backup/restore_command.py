@@ -57,8 +57,8 @@ def run(options: Namespace) -> int:
 
 
 async def _from_url(options: Namespace) -> int:
-    from bleepstore_backend_local.backup.target.missing_data import restore_missing_from_url
-    from bleepstore_backend_local.backup.target.restoring import restore_from_url
+    from bleepstore_backend_local.backup.targets.missing_data import restore_missing_from_url
+    from bleepstore_backend_local.backup.targets.restoring import restore_from_url
 
     return await (restore_missing_from_url if options.missing else restore_from_url)(options)
 

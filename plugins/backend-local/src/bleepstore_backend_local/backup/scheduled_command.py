@@ -8,9 +8,9 @@ import time
 from argparse import ArgumentParser, Namespace
 
 from bleepstore_backend_local.backup import backup
-from bleepstore_backend_local.backup.target.local_record import Busy
-from bleepstore_backend_local.backup.target.opening import section_of
-from bleepstore_backend_local.backup.target.schedule.child_run import BUSY, PROGRESS
+from bleepstore_backend_local.backup.targets.local_record import Busy
+from bleepstore_backend_local.backup.targets.opening import section_of
+from bleepstore_backend_local.backup.targets.schedule.child_run import BUSY, PROGRESS
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -21,7 +21,7 @@ from bleepstore.terminal import (
     print_outcome,
 )
 
-from bleepstore_backend_local.disk_commands.drain_room import check_room
+from bleepstore_backend_local.disk_commands.drain_capacity import check_room
 from bleepstore_backend_local.disk_commands.drain_waiting import DrainWatcher, server_runs
 from bleepstore_backend_local.disk_commands.store_disks import (
     add_disk_argument,

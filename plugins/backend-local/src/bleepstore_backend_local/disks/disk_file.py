@@ -14,8 +14,8 @@ from bleepstore.storage import BackendFailed, OutOfSpace, StorageFault
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.staging import LocalStaged
 from bleepstore_backend_local.blobs.system_calls import allocate
-from bleepstore_backend_local.disks.choosing import Choice
 from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.disks.disk_selection import Choice
 from bleepstore_backend_local.disks.free_space import space_for, usage_of
 from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired, FurtherDisk
 

@@ -29,7 +29,7 @@ from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.reading import LocalReader
 from bleepstore_backend_local.blobs.root_files import DISK_LIST, has_several_disks
-from bleepstore_backend_local.disks.database_room import file_system_of
+from bleepstore_backend_local.disks.database_space import file_system_of
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
 from bleepstore_backend_local.disks.disk_readers import ResumingReader

@@ -15,8 +15,8 @@ from functools import cache
 from bleepstore.storage import BackendFailed, Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Unavailable
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.choosing import Chooser, least_for_database
 from bleepstore_backend_local.disks.disk_file import DiskFile, DiskRefused, SpaceKept
+from bleepstore_backend_local.disks.disk_selection import Chooser, least_for_database
 from bleepstore_backend_local.disks.disk_set import DiskSet
 
 MAX_ATTEMPTS = 2

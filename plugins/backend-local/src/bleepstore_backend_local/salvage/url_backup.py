@@ -18,15 +18,15 @@ from bleepstore.terminal import CommandFailed, print_error
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import started
+from bleepstore_backend_local.backup.copy_to_disks import copy_from_backup
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
-from bleepstore_backend_local.backup.spreading import copy_from_backup
-from bleepstore_backend_local.backup.target.choosing import describe_point
-from bleepstore_backend_local.backup.target.downloading import (
+from bleepstore_backend_local.backup.targets.downloading import (
     PointBlobs,
     download_database,
     opened_backup,
 )
-from bleepstore_backend_local.backup.target.files import TargetFailed
+from bleepstore_backend_local.backup.targets.files import TargetFailed
+from bleepstore_backend_local.backup.targets.point_selection import describe_point
 from bleepstore_backend_local.salvage.old_store import OldStore
 
 FOLDER = "downloaded-backup"

@@ -15,7 +15,7 @@ from bleepstore.xml.shapes import BucketLoggingStatus
 from bleepstore_features.access_log import LOGGING
 from bleepstore_features.access_log.plugin import Observer
 from bleepstore_features.access_log.target import DATE_SOURCES, Target, acl_of_logs
-from bleepstore_features.shared.author_rights import Author
+from bleepstore_features.shared.author_permissions import Author
 
 GRANTS = ("FULL_CONTROL", "READ", "WRITE")
 

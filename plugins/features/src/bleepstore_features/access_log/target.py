@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from bleepstore.access import ServiceCaller, account_number
 from bleepstore.auth.policies import acl
-from bleepstore.auth.policies.controls import ENFORCED, ownership, public_access
+from bleepstore.auth.policies.acl_controls import ENFORCED, ownership, public_access
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services

@@ -13,7 +13,7 @@ from bleepstore.xml.object_filter import ObjectFilter
 from bleepstore.xml.shapes import AnalyticsConfiguration
 
 from bleepstore_features.analytics.export import export_key
-from bleepstore_features.shared.author_rights import Author, check_destination
+from bleepstore_features.shared.author_permissions import Author, check_destination
 
 
 async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:

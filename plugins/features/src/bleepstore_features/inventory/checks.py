@@ -18,7 +18,7 @@ from bleepstore_features.inventory.configuration import (
     inventory_of,
     report_encryption,
 )
-from bleepstore_features.shared.author_rights import Author, check_destination, with_versions
+from bleepstore_features.shared.author_permissions import Author, check_destination, with_versions
 
 MAX_SUFFIX_BYTES = 94
 """Maximum length of the key of an object of a report, without its folder."""

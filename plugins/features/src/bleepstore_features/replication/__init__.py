@@ -7,7 +7,8 @@ sending
     ``task`` runs a ``sender`` for each target of each bucket. ``version_copier`` does the work of one version
     with ``version_upload`` and ``version_changes``. ``failures`` sorts the errors.
 targets
-    A ``destination`` is a ``remote_target`` or a bucket of this server, for which ``replica_rights`` decides.
+    A ``destination`` is a ``remote_target`` or a bucket of this server, for which ``replica_permissions``
+    decides.
 lost copies
     ``replica_watch`` probes the ``witnesses`` of each target. ``refill`` queues what ``comparison/`` misses.
 operators

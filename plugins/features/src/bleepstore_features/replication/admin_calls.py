@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin_calls import Call, CallSpec, Json, iso
 from bleepstore.app.feature import lazy
 from bleepstore.auth.policies.decision import decide_by_policies

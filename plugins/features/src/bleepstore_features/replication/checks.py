@@ -35,7 +35,7 @@ from bleepstore_features.replication import UNUSABLE
 from bleepstore_features.replication.destination import open_destination
 from bleepstore_features.replication.failures import unusable
 from bleepstore_features.replication.settings import replication_settings
-from bleepstore_features.shared.author_rights import Author, with_versions
+from bleepstore_features.shared.author_permissions import Author, with_versions
 
 PROBE_TIMEOUT = 5.0
 """Seconds to wait for a target. If it does not answer, the configuration is accepted."""

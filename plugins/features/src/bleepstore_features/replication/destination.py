@@ -1,7 +1,7 @@
 """The bucket that a rule names: a configured target on another server, or a bucket of this server.
 
 Both are written by S3 requests. Those to this server use no socket, and their caller is the service
-(:mod:`bleepstore_features.replication.replica_rights`).
+(:mod:`bleepstore_features.replication.replica_permissions`).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from bleepstore.s3.replica_protocol import IDENTITY, SERVER, identity
 
 from bleepstore_features.replication.failures import unusable
 from bleepstore_features.replication.remote_target import USER_AGENT, remote_target
-from bleepstore_features.replication.replica_rights import as_service, may_accept_replicas
+from bleepstore_features.replication.replica_permissions import as_service, may_accept_replicas
 from bleepstore_features.replication.settings import ReplicationTarget, replication_settings
 
 

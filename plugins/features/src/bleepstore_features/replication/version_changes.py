@@ -12,7 +12,7 @@ from bleepstore.exchange import Services
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.replication import ACL, LEGAL_HOLD, RETENTION, TAGS
-from bleepstore.objects.annotation_values import unseal
+from bleepstore.objects.annotation_values import decrypt_value
 from bleepstore.s3.lock_headers import BYPASS_HEADER
 from bleepstore.s3.replica_protocol import CHANGE, REPLICA
 from bleepstore.s3.tags import tagging
@@ -144,7 +144,10 @@ class VersionChanges:
             stored = None if existing.get(name) == annotation.etag else await reads.get(record, name)
             if stored is None:
                 continue
-            text, named = await unseal(self._services.objects, *stored), {**query, "annotationName": name}
+            text, named = (
+                await decrypt_value(self._services.objects, *stored),
+                {**query, "annotationName": name},
+            )
             # With SSE-KMS equal texts have different ETags, and a locked copy refuses to replace one.
             if name not in existing or await destination.read(record.key, named) != text:
                 await self._annotate("PUT", named, text)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from bleepstore.admin.bucket_rights import (
+from bleepstore.admin.bucket_permissions import (
     CREATE_SNAPSHOT,
     DELETE_SNAPSHOT,
     LIST_BUCKET,
@@ -19,7 +19,7 @@ from bleepstore.metadata.bucket_copies import BucketCopy
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.bucket import namespace
 
-from bleepstore_features.snapshots import copies, rights
+from bleepstore_features.snapshots import copies, permissions
 
 SECONDS = 2.0
 """A call copies or releases rows for this long. A background task does the rest."""
@@ -74,7 +74,7 @@ async def add_fork(call: Call) -> Json:
     if name.endswith(f"-{account.number}-{region}-an"):
         x.headers = {**x.headers, namespace.HEADER: "account-regional"}
     x.bucket_name = name
-    documents = await rights.authorize_fork(x, bucket, name, of_snapshot=snapshot is not None)
+    documents = await permissions.authorize_fork(x, bucket, name, of_snapshot=snapshot is not None)
     namespace.check_namespace(x, account, region)
     warnings, source = await _warnings(call, bucket, name), bucket
     if snapshot is not None:
@@ -127,7 +127,7 @@ async def _progress(call: Call, copy: BucketCopy) -> Json:
 
 async def _warnings(call: Call, source: BucketRecord, fork: str) -> list[str]:
     """The denies that do not follow the objects into the fork. Only the first account gets names of users."""
-    from bleepstore.auth.policies.moved_rights import lost_denies  # the policy language takes 1 MB
+    from bleepstore.auth.policies.moved_permissions import lost_denies  # the policy language takes 1 MB
 
     lost, identity, warnings = await lost_denies(call.services, source, fork), call.identity, []
     if lost.of_bucket:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from bleepstore.admin.bucket_rights import (
+from bleepstore.admin.bucket_permissions import (
     READ_SNAPSHOT,
     authorize_snapshots,
 )

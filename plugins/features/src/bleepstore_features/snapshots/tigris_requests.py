@@ -16,7 +16,7 @@ from copy import copy
 from dataclasses import replace
 
 from bleepstore import xml
-from bleepstore.admin.bucket_rights import (
+from bleepstore.admin.bucket_permissions import (
     CREATE_SNAPSHOT,
     DELETE_SNAPSHOT,
     READ_SNAPSHOT,
@@ -46,7 +46,7 @@ from bleepstore_features.snapshots import (
     SNAPSHOT,
     VERSION,
     copies,
-    rights,
+    permissions,
     snapshot_reads,
 )
 
@@ -165,7 +165,7 @@ async def _add_fork(x: Exchange) -> Handler:
     configuration = xml.read(CreateBucketConfiguration, body) if body else CreateBucketConfiguration()
     await authorize_again(x)
     bucket = await _named_bucket(x, x.headers[FORK_SOURCE])
-    documents = await rights.authorize_fork(x, bucket, name, of_snapshot=snapshot is not None)
+    documents = await permissions.authorize_fork(x, bucket, name, of_snapshot=snapshot is not None)
     _check_settings(x, configuration, location_of(x.services.settings, bucket))
 
     async def add(x: Exchange) -> Reply:
@@ -204,7 +204,7 @@ async def _force_delete(x: Exchange) -> Handler:
     if header.lower() == "false":
         return delete_empty
     if COPY_OF in x.loaded_bucket.documents:
-        await rights.authorize_emptying(x, x.loaded_bucket)
+        await permissions.authorize_emptying(x, x.loaded_bucket)
         return _delete_fork
 
     async def delete_other(x: Exchange) -> Reply:

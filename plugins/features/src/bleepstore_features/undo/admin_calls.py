@@ -10,7 +10,7 @@ from dataclasses import asdict
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
-from bleepstore.admin.bucket_rights import LIST_BUCKET, LIST_VERSIONS, authorize
+from bleepstore.admin.bucket_permissions import LIST_BUCKET, LIST_VERSIONS, authorize
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.app.feature import lazy
 from bleepstore.errors import S3Error
@@ -64,7 +64,7 @@ async def undo(call: Call) -> Json:
 
     ``dry_run``: only count. Raises AdminError QuotaExceeded if the quota does not suffice for all objects.
     """
-    from bleepstore_features.undo.rights import UndoRights
+    from bleepstore_features.undo.permissions import UndoRights
     from bleepstore_features.undo.undo import Stopped, Undo
     from bleepstore_features.undo.unfinished_undos import Run, UnfinishedUndos
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import asdict
 
-from bleepstore.admin.bucket_rights import (
+from bleepstore.admin.bucket_permissions import (
     CREATE_SNAPSHOT,
     READ_SNAPSHOT,
     authorize_snapshots,
@@ -17,7 +17,7 @@ from bleepstore.metadata.bucket_copies import BucketCopy
 from bleepstore.metadata.version_ids import VERSIONING
 
 from bleepstore_features.undo.admin_calls import check_quota, checked_arguments, event_origin, precise
-from bleepstore_features.undo.rights import UndoRights
+from bleepstore_features.undo.permissions import UndoRights
 from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
 from bleepstore_features.undo.unfinished_undos import Run, UnfinishedUndos

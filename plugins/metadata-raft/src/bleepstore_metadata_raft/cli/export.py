@@ -32,7 +32,7 @@ from bleepstore.terminal import (
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
-from bleepstore_metadata_raft.files.own_room import OwnRoom
+from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.metadata_copy import fetch_copy
 
@@ -72,7 +72,7 @@ async def _export(options: Namespace, directory: Path) -> None:
         line = Line()
         if settings.storage.backend == "local":  # the nodes and the new server share all other backends
             async with options.open_store(settings=single, create=True) as services:
-                room = OwnRoom(services.storage, None)
+                room = FreeSpace(services.storage, None)
                 disk = SpreadBackend(services.storage, client, CopyNotes(incoming), room, replicas=1, sync=1)
                 for _ in range(PASSES):
                     copy = await fetch_copy(client, addresses, incoming / "metadata.db")

@@ -23,11 +23,11 @@ from bleepstore.storage import (
 
 from bleepstore_metadata_raft.files.blob_names import checked_name, is_blob_name
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
-from bleepstore_metadata_raft.files.other_rooms import OtherRooms
-from bleepstore_metadata_raft.files.own_room import OwnRoom
+from bleepstore_metadata_raft.files.free_space import FreeSpace
+from bleepstore_metadata_raft.files.peer_space import PeerSpace
 from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader
-from bleepstore_metadata_raft.files.surplus_copies import SurplusCopies
+from bleepstore_metadata_raft.files.temporary_copies import SurplusCopies
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.internal_http.client import Call, Client
 from bleepstore_metadata_raft.membership import Member
@@ -43,7 +43,7 @@ class Copy:
     A failure is stored in :attr:`fault` and not raised, because the write can still succeed.
     """
 
-    def __init__(self, client: Client, member: Member, path: str, rooms: OtherRooms) -> None:
+    def __init__(self, client: Client, member: Member, path: str, rooms: PeerSpace) -> None:
         self.member = member
         self._client = client
         self._path = path
@@ -106,7 +106,7 @@ class Copies:
         disk: StorageBackend,
         client: Client,
         notes: CopyNotes,
-        room: OwnRoom,
+        room: FreeSpace,
         *,
         replicas: int,
         sync: int,
@@ -115,7 +115,7 @@ class Copies:
         self.membership = client.membership
         self.disk = disk
         self.room = room
-        self.other_rooms = OtherRooms(client)
+        self.peer_space = PeerSpace(client)
         self.marks = WriteMarks(notes.folder / "writing")
         self._client = client
         self.notes = notes
@@ -168,7 +168,7 @@ class Copies:
         Their metadata may be old, but a copy on their disks is as durable as any other.
         """
         out = [member for member in self.membership.others if self.membership.has_left(member.id)]
-        return await self.other_rooms.answering(out, wanted)
+        return await self.peer_space.answering(out, wanted)
 
     def preferred(self, name: str, members: Collection[str], having: Collection[str] = ()) -> list[str]:
         """Sort members for further copies of a blob. ``having``: the members with a copy.
@@ -210,7 +210,7 @@ class Copies:
         }
         query = urlencode({key: value for key, value in facts.items() if value})
         path = f"/blobs/{checked_name(name, BackendFailed)}?{query}".removesuffix("?")
-        return Copy(self._client, member, path, self.other_rooms)
+        return Copy(self._client, member, path, self.peer_space)
 
     async def open_at(self, source: Member | None, blob: Blob) -> BlobReader:
         """Open the copy of a member, or with ``None`` that of this node. Raises StorageFault."""
@@ -269,6 +269,6 @@ class Copies:
             task.cancel()
         if self._background:
             await asyncio.wait(self._background)
-        await self.other_rooms.stop()
+        await self.peer_space.stop()
         await self.room.stop()
         self.marks.close()

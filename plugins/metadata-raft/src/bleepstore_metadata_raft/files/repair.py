@@ -42,10 +42,10 @@ from bleepstore.turns import in_turns
 from bleepstore_metadata_raft.files.batching import batches, for_each
 from bleepstore_metadata_raft.files.copy_count import CopyCount
 from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.letting_go import LettingGo
 from bleepstore_metadata_raft.files.slice_ranges import slice_ranges, stored_names
 from bleepstore_metadata_raft.files.spread_backend import SAMPLES, SpreadBackend
 from bleepstore_metadata_raft.files.substitutes import Substitutes
+from bleepstore_metadata_raft.files.surplus_copies import LettingGo
 
 BATCH = 10_000
 """Blobs that are fetched or deleted together. A batch never scans the metadata: see ``slice_ranges``."""
@@ -298,9 +298,9 @@ class Repair:
     async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> LettingGo:
         """Delete the copies that other nodes make unnecessary, also outside of a round."""
         async with self._deleting:
-            letting_go = LettingGo(self._backend, search, blobs)
-            await letting_go.run()
-        return letting_go
+            surplus_copies = LettingGo(self._backend, search, blobs)
+            await surplus_copies.run()
+        return surplus_copies
 
     async def _remove_strangers(self, endings: range, names: Collection[str]) -> None:
         """Move files to ``trash/`` that no object will ever use."""

@@ -32,8 +32,8 @@ from bleepstore.storage import (
 from bleepstore_metadata_raft.files.blob_names import checked_name, is_blob_name
 from bleepstore_metadata_raft.files.copies import Copies
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.free_space import Claim, FreeSpace
 from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
-from bleepstore_metadata_raft.files.own_room import Claim, OwnRoom
 from bleepstore_metadata_raft.files.spread_blob import SpreadBlob
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, SpreadReader
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -52,7 +52,7 @@ class SpreadBackend(ForwardingBackend):
         disk: StorageBackend,
         client: Client,
         notes: CopyNotes,
-        room: OwnRoom,
+        room: FreeSpace,
         *,
         replicas: int,
         sync: int,

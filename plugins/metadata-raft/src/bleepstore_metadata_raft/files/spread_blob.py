@@ -3,7 +3,7 @@
 The slowest node determines the speed, and only one piece is held in memory. If a node fails or is full, the
 write continues without it, also if it is this node. When the file is complete on one node, it is sent to the
 next nodes in order, until there are enough copies in enough zones. If a holder has no copy in the end, this
-is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``own_room``), and
+is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``free_space``), and
 then the nodes that are out of service.
 """
 
@@ -16,8 +16,8 @@ from collections.abc import Iterable
 from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Target, Unavailable
 
 from bleepstore_metadata_raft.files.copies import Copies, Copy
+from bleepstore_metadata_raft.files.free_space import Claim
 from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
-from bleepstore_metadata_raft.files.own_room import Claim
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_site import zone_of
 
@@ -105,7 +105,7 @@ class SpreadBlob(StagedBlob):
         tried = {copy.member.id for copy in self._begun}
         size = self._size if self._blob is None else self._blob.size
         untried = [member for member in copies.in_service(self.name) if member.id not in tried]
-        fits = copies.other_rooms.fits
+        fits = copies.peer_space.fits
         self._full = {member.id for member in untried if not fits(member, size, is_last=self._is_last)}
         usable = {member.id: member for member in untried if member.id not in self._full}
         having = [copy.member.id for copy in self._begun if copy.fault is None]
@@ -115,7 +115,7 @@ class SpreadBlob(StagedBlob):
         return sorted(best, key=lambda member: not fits(member, size)) if self._is_last else best
 
     async def _asked_candidates(self) -> list[Member]:
-        await self._copies.other_rooms.ask(self._copies.in_service(self.name))
+        await self._copies.peer_space.ask(self._copies.in_service(self.name))
         return self._candidates()
 
     def _last_candidates(self) -> list[Member]:
@@ -133,7 +133,7 @@ class SpreadBlob(StagedBlob):
         tried = {copy.member.id for copy in self._begun}
         size = self._size if self._blob is None else self._blob.size
         answering = await copies.reserves(wanted)
-        fits = copies.other_rooms.fits
+        fits = copies.peer_space.fits
         self._full |= {member.id for member in answering if not fits(member, size, is_last=self._is_last)}
         usable = {member.id: member for member in answering if member.id not in tried | self._full}
         best = [usable[id] for id in copies.preferred(self.name, usable)]

@@ -45,8 +45,8 @@ class Substitutes:
         dead = candidates.intersection(self._dead)
         living = candidates - dead
         if any(self._is_wanted(id, lasting) for id in living):
-            await copies.other_rooms.ask(members[id] for id in living - self._search.silent)
-        usable = {id for id in living if copies.other_rooms.fits(members[id], blob.size)}
+            await copies.peer_space.ask(members[id] for id in living - self._search.silent)
+        usable = {id for id in living if copies.peer_space.fits(members[id], blob.size)}
         self.full |= living - usable
 
         # If a dead member should have had one of the copies, the lower limit of space applies.

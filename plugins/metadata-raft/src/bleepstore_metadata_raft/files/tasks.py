@@ -18,8 +18,8 @@ from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.copy_problems import copy_problems
+from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.member_requests import MemberRequests, shared_storage_routes
-from bleepstore_metadata_raft.files.own_room import OwnRoom
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
@@ -46,7 +46,7 @@ def wrapper(settings: Settings) -> StorageWrapper:
         database = settings.sections["metadata.raft"].path
         notes = CopyNotes(Path(f"{database}-copies"))
         cluster: ClusterSettings = settings.sections["cluster"]
-        room = OwnRoom(storage, notes.folder.parent, cluster.log_bytes)
+        room = FreeSpace(storage, notes.folder.parent, cluster.log_bytes)
         return SpreadBackend(storage, metadata.client, notes, room, replicas=replicas, sync=sync)
 
     return wrap

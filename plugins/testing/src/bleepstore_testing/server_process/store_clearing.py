@@ -9,7 +9,7 @@ from bleepstore.sqlite.apply.dialect_note import DIALECT
 from bleepstore.sqlite.apply.rehearsal_mark import FOR_TESTS, require_mark
 from bleepstore.sqlite.apply.transaction import REFUSED_PREFIX, Transaction
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
-from bleepstore.sqlite.checksums.seals import trust_restore
+from bleepstore.sqlite.checksums.row_checksums import trust_restore
 from bleepstore.sqlite.restore_notes import note_name
 
 KEPT_NOTES = (FOR_TESTS, FIRST_ACCOUNT, DIALECT, REFUSED_PREFIX)

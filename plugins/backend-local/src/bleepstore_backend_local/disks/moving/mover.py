@@ -12,7 +12,7 @@ from bleepstore_backend_local.disks.disk_list import FIRST
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.drain_progress import read_progress, write_progress
 from bleepstore_backend_local.disks.moving.drain import Drain
-from bleepstore_backend_local.disks.moving.relief import needs_relief, relieve
+from bleepstore_backend_local.disks.moving.full_root_dir import needs_relief, relieve
 from bleepstore_backend_local.disks.moving.route import Route
 
 POLL_INTERVAL = 0.25

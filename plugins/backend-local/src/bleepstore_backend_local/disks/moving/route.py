@@ -9,8 +9,8 @@ from bleepstore.storage import OutOfSpace
 from bleepstore.terminal import format_bytes
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.choosing import choose_target
 from bleepstore_backend_local.disks.disk_list import FIRST
+from bleepstore_backend_local.disks.disk_selection import choose_target
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.free_space import BLOCK
 from bleepstore_backend_local.disks.further_disk import DiskMissing

@@ -43,7 +43,7 @@ from bleepstore_features.jobs.operations.documents import (
     descriptor,
     list_entry,
 )
-from bleepstore_features.jobs.operations.rights import (
+from bleepstore_features.jobs.operations.permissions import (
     authorize_job_call,
     is_expired,
     job_arn,

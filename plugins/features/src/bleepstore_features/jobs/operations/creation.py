@@ -32,14 +32,14 @@ from bleepstore_features.jobs.errors import JobError, JobFailed, JobWaits, bad_r
 from bleepstore_features.jobs.manifest_generator import ManifestGenerator
 from bleepstore_features.jobs.manifest_objects import DEFAULT_FIELDS, MAX_LINE, parse_line
 from bleepstore_features.jobs.operations.documents import control_document
-from bleepstore_features.jobs.operations.rights import reads_of, requested_job
+from bleepstore_features.jobs.operations.permissions import reads_of, requested_job
 from bleepstore_features.jobs.preparation import add_tasks, end_preparation, is_uploaded
 from bleepstore_features.jobs.reports import EXPECTED_OWNER, REPORT_FORMAT, manifest_folder, report_folder
 from bleepstore_features.jobs.space import TaskSpace, make_room
 from bleepstore_features.jobs.state import PAGE, BatchJob
 from bleepstore_features.jobs.task_requests import tag_shapes, task_requests
 from bleepstore_features.jobs.values import CSV, INVENTORY, object_of
-from bleepstore_features.shared.author_rights import PUT_REPORTS
+from bleepstore_features.shared.author_permissions import PUT_REPORTS
 
 MAX_PRIORITY = (1 << 31) - 1
 MAX_REQUEST_BYTES = 64 * 1024

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from dataclasses import asdict
 
-from bleepstore.admin.bucket_rights import LIST_VERSIONS
+from bleepstore.admin.bucket_permissions import LIST_VERSIONS
 from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.client import ClientError
 from bleepstore.exchange import Services

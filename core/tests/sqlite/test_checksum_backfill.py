@@ -1,0 +1,92 @@
+"""The rows of an older release get their seals in steps, while clients write."""
+
+import random
+import sqlite3
+from contextlib import closing
+
+import pytest
+from bleepstore.metadata import MetadataDamaged
+from bleepstore.problems import Problems
+from bleepstore.sqlite import engine
+from bleepstore.sqlite.checksums import backfill
+from bleepstore.sqlite.checksums.backfill import FillChecksums
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
+from bleepstore.sqlite.integrity import damaged_metadata
+from bleepstore.testing.metadata import Store
+from bleepstore.testing.metadata.version_tests import set_versioning
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+
+DROP_SEALS = "".join(f"DROP TABLE {table}_seals;" for table in CHECKSUMMED) + "DROP TABLE seal_progress"
+
+
+@pytest.fixture
+async def store(tmp_path, monkeypatch):
+    """It has a key with many versions, and it fills only when the test says so."""
+
+    async def no_filling(*_):
+        pass
+
+    monkeypatch.setattr(engine, "fill_in_background", no_filling)
+    monkeypatch.setattr(backfill, "ROWS", 4)
+    store = Store(lambda: engine.SqliteEngine(tmp_path / "metadata.db", durable=False, token="one"))
+    await store.open()
+    store.bucket = await store.make_bucket()
+    await set_versioning(store, store.bucket)
+    for key in "abcdefgh" + "d" * 30:
+        await store.put(store.bucket, key)
+    yield store
+    await store.close()
+
+
+async def run_older_release(store, tmp_path, script):
+    await store.close()
+    with closing(sqlite3.connect(tmp_path / "metadata.db")) as database:
+        database.executescript(f"UPDATE state SET gains = rtrim(gains); {script}")
+    await store.open()
+
+
+async def progress(store):
+    (value,) = (one.value for one in await store.engine.measures() if one.name == "checksum_progress_ratio")
+    return value
+
+
+@pytest.mark.parametrize(
+    "script", [DROP_SEALS, "UPDATE current SET modified = 5; UPDATE history SET since = 5"]
+)
+async def test_fill_beside_writes_and_restarts_seals_every_row(store, tmp_path, script):
+    await run_older_release(store, tmp_path, script)
+    chance, history = random.Random(1), []
+    while (part := await progress(store)) < 1:
+        history.append(part)
+        await store.apply(FillChecksums, total=40)
+        key = chance.choice("abcddddefghij")
+        await (store.put if chance.random() < 0.6 else store.delete)(store.bucket, key)
+        if len(history) % 5 == 0:
+            await store.reopen()
+        assert not await store.engine.find_damage()
+    assert history == sorted(history)
+    assert history[0] == 0 < history[-1]
+    with closing(sqlite3.connect(tmp_path / "metadata.db")) as database, database:
+        changed = database.execute("UPDATE history SET modified = 1").rowcount
+    assert len(await store.engine.find_damage()) == changed
+
+
+async def test_old_row_with_invalid_text_does_not_stop_the_fill(store, tmp_path):
+    damage = "UPDATE current SET etag = CAST(x'ff' AS TEXT) WHERE key = CAST('b' AS BLOB)"
+    await run_older_release(store, tmp_path, f"{damage}; {DROP_SEALS}")
+    while await progress(store) < 1:
+        await store.apply(FillChecksums)
+    (finding,) = await store.engine.find_damage()
+    assert finding.startswith("bucket/b (version ")
+    await store.object(store.bucket, "a")
+    with pytest.raises(MetadataDamaged):
+        await store.object(store.bucket, "b")
+
+
+async def test_first_fill_and_its_restart_hide_no_reported_damage(store, tmp_path):
+    Problems(tmp_path).record(damaged_metadata("a broken page"))
+    await run_older_release(store, tmp_path, DROP_SEALS)
+    await store.apply(FillChecksums)
+    await store.reopen()
+    assert not Problems(tmp_path).recorded("hidden-damage")

@@ -1,0 +1,66 @@
+"""Each table and column has a seal, or the specification says why not."""
+
+import re
+from pathlib import Path
+
+from bleepstore.sqlite.checksums.row_checksums import begin_checksums
+from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, fits, row_checksum
+from bleepstore.sqlite.rows import OBJECT_COLUMNS
+from bleepstore.sqlite.salvaging.table_shapes import table_shapes
+
+SPECIFICATION = Path(__file__).parents[3] / "specs" / "row-checksums.md"
+
+
+def types_of(database, table):
+    return dict(database.execute("SELECT name, type FROM pragma_table_info(?)", (table,)))
+
+
+def test_each_table_is_sealed_or_listed_as_exempt(new_database):
+    names = new_database().execute("SELECT name FROM sqlite_master WHERE type = 'table'")
+    tables = {name for (name,) in names if "seal" not in name}
+    rows = SPECIFICATION.read_text().partition("| without seals |")[2].partition("\n\n")[0].splitlines()[2:]
+    exempt = {name for row in rows for name in re.findall(r"`(\w+)`", row.split("|")[1])}
+    assert tables - CHECKSUMMED.keys() == exempt - {"usage"}
+
+
+def test_seals_cover_all_columns_except_the_counters_of_usage(new_database):
+    database = new_database()
+    for table, sealed in CHECKSUMMED.items():
+        counters = {"objects", "bytes", "parts", "part_bytes"} if table == "usage" else set()
+        assert set(sealed.columns.split(", ")) == types_of(database, table).keys() - counters, table
+    assert CHECKSUMMED["current"].columns == OBJECT_COLUMNS.replace("c.", "")
+
+
+def test_keys_of_seals_have_the_types_of_their_tables(new_database):
+    begin_checksums(database := new_database())
+    for table in CHECKSUMMED:
+        keys = types_of(database, f"{table}_seals").items() - {("seal", "INTEGER"), ("mark", "TEXT")}
+        assert keys <= types_of(database, table).items(), table
+
+
+def test_salvage_of_an_older_release_takes_no_seal_for_a_row(new_database):
+    begin_checksums(database := new_database())
+    samples = {"INTEGER": 2, "TEXT": bytearray(b"a"), "BLOB": b"a"}
+    shapes = [shape for name, shape in table_shapes().items() if "seal" not in name]
+    for table in CHECKSUMMED:
+        record = [samples[kind] for kind in types_of(database, f"{table}_seals").values()]
+        assert [shape.name for shape in shapes if shape.row(record, 1, exact=True)] == [], table
+
+
+def test_seal_of_a_row_is_the_same_in_each_python():
+    assert row_checksum(1, b"key", None, "é", 2**40) == 193929126
+
+
+def test_form_of_the_checksums_is_that_of_release_0_6(new_database):
+    """With a different form, an upgraded store would discard its checksums, and accept damaged rows."""
+    database = new_database()
+    begin_checksums(database)
+    query = "SELECT form = seal(2460894719, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a') FROM seal_progress"
+    assert database.execute(query).fetchone() == (1,)
+
+
+def test_text_with_nul_fits_the_seal_that_sql_gives_it(new_database):
+    begin_checksums(database := new_database())
+    (stored,) = database.execute("SELECT seal(1, ?)", ("a\0b",)).fetchone()
+    assert fits((1, "a\0b"), stored)
+    assert not fits((1, "c\0b"), stored)

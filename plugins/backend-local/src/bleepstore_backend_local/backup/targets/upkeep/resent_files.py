@@ -1,0 +1,27 @@
+"""Remembers that files had to be sent again. The target is whole then, but the cause may strike again."""
+
+from __future__ import annotations
+
+from bleepstore.terminal import counted, format_time
+
+from bleepstore_backend_local.backup.settings import DAY
+from bleepstore_backend_local.backup.targets.local_record import LocalRecord
+
+QUIET = 3 * DAY
+"""The problem stays this long, so it persists if a rule deletes files on each working day."""
+_MISSING = "a rule at the target that expires files, or a program that deletes them"
+_DAMAGED = "a failing disk at the target, or a program that changes its files"
+
+
+def note_resent(record: LocalRecord, now: int, count: int, example: str) -> str:
+    """``example``: the fault of one file. Returns sentences for the output of the run."""
+    cause = _MISSING if example.endswith("is missing") else _DAMAGED
+    text = f"Sent {counted(count, 'bad file')} again: {example}. The likely cause is {cause}."
+    record.note(resent=f"{text} That was at {format_time(now)}.", resent_at=now)
+    return text
+
+
+def forget_resent(record: LocalRecord, now: int, *, is_confirmed: bool) -> None:
+    """``is_confirmed``: the operator has checked the newest backup since then, and it was intact."""
+    if is_confirmed or abs(now - int(record.fact("resent_at") or 0)) >= QUIET:
+        record.note(resent=None)

@@ -1,0 +1,94 @@
+"""Remembers which other nodes have little room, so that writes pass them over without sending the file."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from time import monotonic
+
+from bleepstore.storage import StorageFault
+
+from bleepstore_metadata_raft.files.free_space import SMALL_FILE, UNLIMITED
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.membership import Member
+
+MAX_AGE = 1.0
+"""Seconds after which a node is asked again."""
+RETRY = 10.0
+"""Seconds after which a full node of an earlier release gets a file again. It cannot be asked."""
+PLENTY = 16 * 1024**3
+"""A node with this many spare bytes is not asked again before it refuses a copy."""
+ANSWER_WAIT = 2.0
+"""Seconds for which a write waits for the answers."""
+
+
+class PeerSpace:
+    """The spare bytes of other nodes, as one process knows them. A node that is not listed has room."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._spare: dict[str, int] = {}
+        self._last: dict[str, int] = {}
+        """The spare bytes of each node, including its last room. See ``free_space``."""
+        self._expires: dict[str, float] = {}
+        self._refused_at: dict[str, float] = {}
+        self._answering: set[str] = set()
+        """The nodes that have answered the last question."""
+        self._asking: dict[str, asyncio.Task[None]] = {}
+
+    def fits(self, member: Member, size: int | None, *, is_last: bool = False) -> bool:
+        """Whether a node had room for a file when it was last asked. An old answer is renewed for later."""
+        if member.id not in self._spare:
+            return True
+        self._renew(member)
+        return (self._last if is_last else self._spare)[member.id] > (SMALL_FILE if size is None else size)
+
+    def note_refusal(self, member: Member) -> None:
+        """A node has refused a copy for lack of room."""
+        self._spare[member.id] = self._last[member.id] = 0
+        self._expires[member.id] = 0.0
+        self._refused_at[member.id] = monotonic()
+
+    async def ask(self, members: Iterable[Member]) -> None:
+        """Renew the old answers of these nodes now."""
+        if tasks := [task for member in members if (task := self._renew(member))]:
+            await asyncio.wait(tasks, timeout=ANSWER_WAIT)
+
+    async def answering(self, members: Sequence[Member], wanted: int) -> list[Member]:
+        """Those of these nodes that answer. Waits for new answers only if fewer than ``wanted`` are known."""
+        for member in members:
+            self._renew(member)
+        if sum(member.id in self._answering for member in members) < wanted:
+            await self.ask(members)
+        return [member for member in members if member.id in self._answering]
+
+    def _renew(self, member: Member) -> asyncio.Task[None] | None:
+        if member.id not in self._asking and monotonic() >= self._expires.get(member.id, 0):
+            self._asking[member.id] = asyncio.create_task(self._ask(member), name=f"ask {member} for room")
+        return self._asking.get(member.id)
+
+    async def _ask(self, member: Member) -> None:
+        try:
+            room = await self._client.ask(member, "GET", "/room")
+            spare, last = int(room["bytes"]), int(room["last"])
+            self._answering.add(member.id)
+        except OtherRelease:
+            spare = last = 0 if monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY else UNLIMITED
+        except StorageFault:
+            spare = last = UNLIMITED  # a write will find that it does not answer
+            self._answering.discard(member.id)
+        finally:
+            del self._asking[member.id]
+        self._expires[member.id] = monotonic() + MAX_AGE
+        if spare < PLENTY:
+            self._spare[member.id] = spare
+            self._last[member.id] = last
+        else:
+            self._spare.pop(member.id, None)
+
+    async def stop(self) -> None:
+        if tasks := list(self._asking.values()):
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
