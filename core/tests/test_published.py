@@ -93,7 +93,7 @@ def test_api_snapshot_is_up_to_date(api_snapshot, recorded, now):
 
 def test_root_of_the_package_has_only_published_modules():
     files = {path.stem for path in SOURCES.glob("*.py")}
-    assert files - set(PUBLISHED) == {"__init__", "__main__", "_values"}
+    assert files - set(PUBLISHED) == {"__init__", "__main__", "_time_units", "_values"}
 
 
 @pytest.mark.parametrize("package", ["backups", "client", "metadata", "storage"])

@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from bleepstore._time_units import DAY
 from bleepstore.settings import Duration, Settings
 from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import copy_database
@@ -24,7 +25,7 @@ from bleepstore.testing.memory import MemoryBackend
 from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.memory_upstream import Held, Upstream
 from bleepstore.testing.metadata.kit_store import Store
-from bleepstore_backend_local.backup.settings import DAY, BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.targets.database_files import rebuild
 from bleepstore_backend_local.backup.targets.files import TargetFiles, blob_file
 from bleepstore_backend_local.backup.targets.local_record import folder_for, locked_record

@@ -4,9 +4,10 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from bleepstore._time_units import HOUR
 from bleepstore.backups.recorded_runs import recorded_runs, recording
 from bleepstore.monitoring import backup_history
-from bleepstore.monitoring.backup_history import HOUR, BackupHistory, with_backup_problems
+from bleepstore.monitoring.backup_history import BackupHistory, with_backup_problems
 from bleepstore.problems import BackupRun, NodeStatus
 from bleepstore_admin.protection import protection_of
 

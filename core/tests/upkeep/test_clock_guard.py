@@ -5,8 +5,9 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.metadata.commands import PutIamDocuments
-from bleepstore.monitoring.clock_guard import DAY, DOCUMENT, ClockGuard, guard_clock
+from bleepstore.monitoring.clock_guard import DOCUMENT, ClockGuard, guard_clock
 from bleepstore.settings import ServerSettings, Settings
 from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.testing.metadata.kit_store import START

@@ -7,13 +7,13 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.events import Event, EventSink
 from bleepstore.metadata import MetadataBusy
 from bleepstore.metadata.commands import FollowEvents
 from bleepstore.monitoring.clock_guard import guard_clock
 from bleepstore.settings import EventSettings
 from bleepstore.upkeep import event_delivery
-from bleepstore.upkeep.cleanup import DAY
 from bleepstore.upkeep.event_delivery import delivery, drop_surplus_events
 
 from tests.support.waiting import async_wait_for

@@ -3,12 +3,13 @@
 from unittest.mock import AsyncMock
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.metadata import MetadataDamaged, MetadataUnavailable, Reason, Refused
 from bleepstore.metadata._renumbered_uploads import is_renumbered, note_renumbering
 from bleepstore.metadata.commands import AbortUpload, DeleteBucket
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.upkeep import cleanup
-from bleepstore.upkeep.cleanup import DAY, expire_uploads, remove_garbage
+from bleepstore.upkeep.cleanup import expire_uploads, remove_garbage
 
 pytestmark = pytest.mark.anyio
 

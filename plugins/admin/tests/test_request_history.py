@@ -4,9 +4,10 @@ import asyncio
 from types import SimpleNamespace
 
 import pytest
+from bleepstore._time_units import MINUTE
 from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore_admin.metrics.counters import RequestCounters
-from bleepstore_admin.metrics.request_history import MINUTE, MINUTES, RequestHistory, keep_history
+from bleepstore_admin.metrics.request_history import MINUTES, RequestHistory, keep_history
 
 from tests.support.waiting import async_wait_for
 

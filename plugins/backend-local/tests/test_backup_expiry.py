@@ -3,8 +3,9 @@
 from dataclasses import MISSING, fields
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.settings import Duration, Settings
-from bleepstore_backend_local.backup.settings import DAY, BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.targets.points import Point
 from bleepstore_backend_local.backup.targets.retention_time import keep_for
 from bleepstore_backend_local.backup.targets.upkeep.catalog import as_ranges

@@ -4,8 +4,9 @@ import time
 from datetime import datetime
 
 import pytest
+from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.problems import BackupRun, BackupSchedule
-from bleepstore_backend_local.backup.targets.schedule.timing import HOUR, MINUTE, Timing
+from bleepstore_backend_local.backup.targets.schedule.timing import Timing
 
 NOW = 1000 * HOUR
 

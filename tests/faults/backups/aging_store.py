@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.cli.main import main
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets import run
 from bleepstore_backend_local.backup.targets.files import Listed, TargetFiles
 from bleepstore_backend_local.backup.targets.upkeep import after_run

@@ -1,8 +1,8 @@
 """How much the daily check reads. Here a folder stands for a service, with a twentieth of the limit."""
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore_backend_files.backend import FilesBackend
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets import files
 from bleepstore_backend_local.backup.targets.upkeep import after_run
 

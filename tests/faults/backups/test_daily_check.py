@@ -1,7 +1,7 @@
 """The daily check with the real commands and a folder. plugins/backend-local/tests/backups has all cases."""
 
+from bleepstore._time_units import DAY
 from bleepstore.backups.recorded_runs import recorded_runs
-from bleepstore_backend_local.backup.settings import DAY
 
 from tests.faults.backups.aging_store import blob_of
 

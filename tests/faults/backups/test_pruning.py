@@ -1,7 +1,7 @@
 """Pruning with the real commands and a folder. plugins/backend-local/tests/backups has all cases."""
 
 import pytest
-from bleepstore_backend_local.backup.settings import DAY
+from bleepstore._time_units import DAY
 
 from tests.faults.backups.saved_store import FILES
 

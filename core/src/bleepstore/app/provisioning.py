@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any
 
 from bleepstore import xml
+from bleepstore._time_units import DAY
 from bleepstore.admin.minio_paths import name_refusal
 from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.policies.actions import POLICY
@@ -31,7 +32,7 @@ from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, Set
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.objects.store import ObjectStore
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
-from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
+from bleepstore.settings import BucketSettings, ConfigError, Settings
 from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.xml import shapes
@@ -208,7 +209,7 @@ async def _apply(services: Services, bucket: BucketRecord, configured: BucketSet
         from bleepstore.upkeep.keep_deleted import keep_deleted
 
         time = configured.keep_deleted
-        await keep_deleted(services, bucket.id, None if time is None else time // Duration.UNITS["d"])
+        await keep_deleted(services, bucket.id, None if time is None else time // DAY)
     await run(PutBucketDocument, name=APPLIED, body=json.dumps(wanted).encode())
     log.info("bucket %s: applied these settings of the configuration: %s", bucket.name, ", ".join(changed))
 

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from bleepstore._time_units import DAY
 from bleepstore.objects.store import ObjectStore
 from bleepstore.optional.bundled_parts import REINSTALL, RemovedParts
-from bleepstore.settings import Duration, Settings, UpkeepSettings
+from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import StorageBackend
 
 
@@ -28,7 +29,7 @@ def settings_warnings(
 
     lifecycle = settings.lifecycle
     applies_rules = "lifecycle" not in disabled_features and not lifecycle.paused
-    if applies_rules and lifecycle.day != Duration.UNITS["d"]:
+    if applies_rules and lifecycle.day != DAY:
         yield f"lifecycle.day is {lifecycle.day}: lifecycle rules use days of this length"
 
     for user in settings.users:

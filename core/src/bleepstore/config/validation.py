@@ -7,13 +7,14 @@ import stat
 from collections.abc import Callable, Iterable
 from urllib.parse import urlsplit
 
+from bleepstore._time_units import DAY
 from bleepstore.auth.users.accounts import canonical_id
 from bleepstore.config.console_address import console_address
 from bleepstore.config.file import dotted
 from bleepstore.http.forwarded import read_address
 from bleepstore.kms import UnknownKey, key_name
 from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, parse_key
-from bleepstore.settings import AuthSettings, ConfigError, Duration, Settings, UserSettings
+from bleepstore.settings import AuthSettings, ConfigError, Settings, UserSettings
 
 MAX_INLINE_LIMIT = 1024 * 1024
 Where = Callable[..., str]
@@ -57,7 +58,7 @@ def _numbers(settings: Settings) -> Iterable[tuple[str, int, int, int]]:
     yield "upkeep.interval", settings.upkeep.interval, 1, 86_400
     yield "upkeep.upload_expiry_days", settings.upkeep.upload_expiry_days, 1, 36_500
     yield "upkeep.scrub_days", settings.upkeep.scrub_days, 0, 36_500
-    yield "lifecycle.day", settings.lifecycle.day, 1000, Duration.UNITS["d"]
+    yield "lifecycle.day", settings.lifecycle.day, 1000, DAY
     yield "events.keep_days", settings.events.keep_days, 1, 36_500
     yield "events.backlog", settings.events.backlog, 1, 1_000_000_000
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from datetime import date, timedelta
 from typing import NamedTuple
 
+from bleepstore._time_units import DAY
 from bleepstore.metadata.records import Lock
 
 OBJECT_LOCK = "object-lock"
@@ -18,7 +19,6 @@ COMPLIANCE = "COMPLIANCE"
 MODES = (GOVERNANCE, COMPLIANCE)
 DAYS = "Days"
 YEARS = "Years"
-_DAY = 24 * 60 * 60 * 1000
 _EPOCH = date(1970, 1, 1)
 
 
@@ -41,7 +41,7 @@ class DefaultRetention(NamedTuple):
                 end = date(day.year + self.amount, 3, 1)
             days = (end - day).days
         # Rounded up to seconds, as replies show it: a client that sends back this date shortens nothing.
-        return Lock(mode=self.mode, until=-(-at // 1000) * 1000 + days * _DAY)
+        return Lock(mode=self.mode, until=-(-at // 1000) * 1000 + days * DAY)
 
 
 def dump_default(default: DefaultRetention | None) -> bytes:

@@ -12,6 +12,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from bleepstore._time_units import DAY
+
 NEW = "New"
 PREPARING = "Preparing"
 SUSPENDED = "Suspended"
@@ -39,7 +41,7 @@ WAITING = "Waiting to retry: "
 DRY_RUN = "dry run: "
 """The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 
-KEPT_TIME = 90 * 24 * 60 * 60 * 1000
+KEPT_TIME = 90 * DAY
 """Milliseconds for which a job is kept after its end."""
 MAX_OPEN_JOBS = 1000
 """Maximum number of jobs of an account that have not ended."""

@@ -17,11 +17,11 @@ from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 from urllib.parse import unquote
 
-from bleepstore import xml
+from bleepstore import _time_units, xml
 from bleepstore.metadata.document_names import LIFECYCLE as LIFECYCLE
 from bleepstore.xml.shapes import LifecycleConfiguration, LifecycleRule, LifecycleRuleFilter
 
-DAY = 24 * 60 * 60 * 1000
+DAY = _time_units.DAY
 MINIMUM_BYTES = 128 * 1024
 """Smaller objects keep their storage class, unless the rule has a condition on the size."""
 CLASSES = (

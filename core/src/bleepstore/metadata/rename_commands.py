@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from bleepstore._time_units import DAY
 from bleepstore._values import HashableValue
 from bleepstore.metadata.commands import RENAME_LEVEL, Command
 
 SOURCE_HEADER = "x-amz-rename-source"
-TOKEN_LIFETIME = 24 * 3600 * 1000
+TOKEN_LIFETIME = DAY
 """Milliseconds for which the token of a rename is valid."""
 
 

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from bleepstore._time_units import DAY
 from bleepstore._values import HashableValue
 from bleepstore.metadata.records import BucketRecord, ObjectProperties, ObjectRecord
 
@@ -24,7 +25,7 @@ IMPORTED = "replica-import"
 """Name of a document with the time of the last ``import --replica``, in milliseconds since 1970. For
 :data:`IMPORT_PERIOD` after it, the engine records the ids of the versions that are deleted permanently, and
 those of their copies, so that no later import restores them. The records are deleted with the bucket."""
-IMPORT_PERIOD = 30 * 24 * 60 * 60 * 1000
+IMPORT_PERIOD = 30 * DAY
 
 PENDING, COMPLETED, FAILED, REPLICA = "PENDING", "COMPLETED", "FAILED", "REPLICA"
 """Values of ``x-amz-replication-status``."""

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from bleepstore import _time_units
+
 HAS_RESTORES = "restores"
 """Name of an empty document of each bucket that ever had a restore."""
-DAY = 86_400_000
+DAY = _time_units.DAY
 
 
 class Restore(NamedTuple):

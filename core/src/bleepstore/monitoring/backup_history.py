@@ -12,12 +12,12 @@ from dataclasses import replace
 from itertools import pairwise
 from pathlib import PurePath
 
+from bleepstore._time_units import HOUR
 from bleepstore.monitoring.backup_targets import Target, cause_of, findings, take_over_remedy, targets_of
 from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, NodeStatus, Problem
 from bleepstore.terminal import format_duration, format_time
 
-HOUR = 3_600_000
 MIN_INTERVAL = 20 * HOUR
 """Backups that are closer together count as one, so a few manual attempts are not taken for a schedule."""
 SERIES = 8

@@ -6,13 +6,11 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 
+from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.admin_calls import Json, iso
 from bleepstore.metrics import MetricFamily
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
 from bleepstore.terminal import format_duration, format_time
-
-MINUTE = 60_000
-HOUR = 3_600_000
 
 
 class Target:

@@ -16,6 +16,7 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from bleepstore._time_units import DAY, HOUR
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutIamDocuments
@@ -23,8 +24,6 @@ from bleepstore.problems import Problem
 from bleepstore.terminal import format_duration, format_time
 
 DOCUMENT = "clock"
-HOUR = 60 * 60 * 1000
-DAY = 24 * HOUR
 MAX_DAYS = 45
 """A larger difference between the clock and the recorded time is a jump. Six weeks of holidays are not."""
 END_OF_TIME = (1 << 44) - 1

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import MISSING, Field, field, fields
 from typing import Any, ClassVar
 
+from bleepstore._time_units import DAY, HOUR, MINUTE
 from bleepstore.terminal import CommandFailed
 
 
@@ -72,7 +73,7 @@ class ByteSize(int):
 class Duration(int):
     """A duration in milliseconds. A configuration must name the unit: ``10s``, ``5m``, ``1d``."""
 
-    UNITS: ClassVar = {"d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
+    UNITS: ClassVar = {"d": DAY, "h": HOUR, "m": MINUTE, "s": 1000, "ms": 1}
 
     @classmethod
     def parse(cls, text: str) -> Duration:

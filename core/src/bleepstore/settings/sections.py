@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, fields, is_dataclass
 from pathlib import Path
 from typing import Any, Literal
 
+from bleepstore._time_units import DAY
 from bleepstore._values import HashableValue
 from bleepstore.notifications import TargetSpec
 from bleepstore.secret import Secret
@@ -217,7 +218,7 @@ class LifecycleSettings(HashableValue):
     """Section ``lifecycle``: how lifecycle rules count time."""
 
     day: Duration = setting(
-        Duration(Duration.UNITS["d"]),
+        Duration(DAY),
         "Length of a day in lifecycle rules. With 10s, a rule of 3 days acts after 30 seconds. Change this "
         "only to test rules, never for a store with objects that you need.",
     )
@@ -332,7 +333,7 @@ class BucketSettings(HashableValue):
 
     def __post_init__(self) -> None:
         """Raises ValueError."""
-        days, rest = divmod(self.keep_deleted or Duration.UNITS["d"], Duration.UNITS["d"])
+        days, rest = divmod(self.keep_deleted or DAY, DAY)
         if self.keep_deleted == 0 or rest or days > 36_500:
             raise ValueError(f"keep_deleted: expected 1d to 36500d, found {self.keep_deleted}")
         for origin in self.cors:

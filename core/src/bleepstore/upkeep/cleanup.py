@@ -9,6 +9,7 @@ import logging
 from collections.abc import Sequence
 from contextlib import suppress
 
+from bleepstore._time_units import DAY
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
     BucketRecord,
@@ -30,8 +31,6 @@ from bleepstore.upkeep.store_listing import readable_buckets
 from bleepstore.upkeep.waiting_garbage import WaitingGarbage
 
 BATCH = 1000
-DAY = 24 * 60 * 60 * 1000
-"""Milliseconds."""
 MAX_LOGGED = 10
 """How many aborted uploads of a round have a log line of their own."""
 ENDED_OR_IN_USE = frozenset(

@@ -15,13 +15,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
+from bleepstore._time_units import DAY
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataOutage
 from bleepstore.metadata.commands import Command, FollowEvents, MoveCursor
 from bleepstore.monitoring.failing_work import FailingWork, account_name
 from bleepstore.plugin import BackgroundTask
-from bleepstore.upkeep.cleanup import BATCH, DAY
+from bleepstore.upkeep.cleanup import BATCH
 from bleepstore.upkeep.due_work import is_expiry_paused
 from bleepstore.upkeep.event_problems import (
     REMOVED,

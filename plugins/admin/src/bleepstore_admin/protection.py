@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from bleepstore._time_units import HOUR
 from bleepstore.admin_calls import Json, iso
 from bleepstore.exchange import Services
 from bleepstore.metrics import MetricFamily
-from bleepstore.monitoring.backup_history import HOUR, BackupHistory, now, unrecorded_backup
+from bleepstore.monitoring.backup_history import BackupHistory, now, unrecorded_backup
 from bleepstore.monitoring.backup_targets import Target, targets_of
 from bleepstore.problems import NodeStatus
 

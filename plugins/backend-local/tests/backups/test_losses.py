@@ -1,11 +1,11 @@
 """Which changes of a store count as a loss, so that the backup before them is kept."""
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.settings import Duration
 from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore_backend_local.backup.removals import find_removal
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.losses import is_loss
 
 pytestmark = pytest.mark.anyio

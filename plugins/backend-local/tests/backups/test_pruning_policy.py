@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from bleepstore_backend_local.backup.settings import DAY
+from bleepstore._time_units import DAY
 from bleepstore_backend_local.backup.targets.upkeep.pruning_policy import (
     KeepAll,
     Prune,

@@ -1,8 +1,9 @@
 """The daily check of a target, and the spot check of each run."""
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.storage import Unavailable
-from bleepstore_backend_local.backup.settings import DAY, BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.targets import files
 from bleepstore_backend_local.backup.targets.files import OWNER
 from bleepstore_backend_local.backup.targets.points import point_file

@@ -3,9 +3,9 @@
 import shutil
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.settings import Duration
 from bleepstore.storage import AccessRefused
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.files import TargetFailed, blob_file, whole
 from bleepstore_backend_local.backup.targets.local_record import locked_record
 from bleepstore_backend_local.backup.targets.points import point_file

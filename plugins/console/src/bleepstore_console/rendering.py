@@ -17,7 +17,7 @@ from bleepstore_console.file_types import file_type
 from bleepstore_console.rights import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
-DAY = 86_400
+SECONDS_PER_DAY = 86_400
 PIECE = 1024 * 1024
 """Bytes of a page that are sent together. Most pages are smaller."""
 
@@ -40,8 +40,12 @@ def ago(time: datetime | None, now: datetime | None = None) -> str:
     seconds = ((now or datetime.now(UTC)) - time).total_seconds()
     if seconds < 60:
         return "just now"
-    unit = next(unit for unit in (DAY, 3600, 60) if seconds >= unit)
-    return format_time(time) if seconds >= 8 * DAY else f"{format_duration(seconds // unit * unit)} ago"
+    unit = next(unit for unit in (SECONDS_PER_DAY, 3600, 60) if seconds >= unit)
+    return (
+        format_time(time)
+        if seconds >= 8 * SECONDS_PER_DAY
+        else f"{format_duration(seconds // unit * unit)} ago"
+    )
 
 
 def day(time: datetime | None, now: datetime | None = None) -> str:
@@ -51,7 +55,7 @@ def day(time: datetime | None, now: datetime | None = None) -> str:
     days = ((now or datetime.now(UTC)).date() - time.date()).days
     if days < 1:
         return "today"
-    return "yesterday" if days == 1 else f"{format_duration(days * DAY)} ago"
+    return "yesterday" if days == 1 else f"{format_duration(days * SECONDS_PER_DAY)} ago"
 
 
 def address(path: str, /, **query: Any) -> str:

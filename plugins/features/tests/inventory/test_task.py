@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.testing.metadata.kit_store import START
@@ -20,7 +21,7 @@ from bleepstore_features.inventory import INVENTORY
 from bleepstore_features.inventory import configuration as inventory_configuration
 from bleepstore_features.inventory import report as reports_module
 from bleepstore_features.inventory.configuration import read_inventories
-from bleepstore_features.inventory.task import DAY, InventorySchedule, period_start
+from bleepstore_features.inventory.task import InventorySchedule, period_start
 
 pytestmark = pytest.mark.anyio
 MIDNIGHT = START // DAY * DAY + DAY

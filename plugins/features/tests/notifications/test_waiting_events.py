@@ -7,11 +7,11 @@ from functools import partial
 from typing import Any
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.metadata import MetadataBusy, MetadataEngine
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.settings import EventSettings, Settings
-from bleepstore.upkeep.cleanup import DAY
 from bleepstore_features.notifications import account_progress, delivery
 from bleepstore_features.notifications.target_states import read_states
 

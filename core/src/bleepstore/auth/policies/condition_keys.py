@@ -16,6 +16,7 @@ from itertools import islice
 from typing import TypeAlias
 from urllib.parse import parse_qsl
 
+from bleepstore._time_units import DAY
 from bleepstore.access import ServiceCaller, account_number
 from bleepstore.auth.policies.acl import GRANT_HEADERS
 from bleepstore.auth.policies.actions import OF_VERSIONS
@@ -201,7 +202,7 @@ def _copy_source(access: Access, _: str) -> str | None:
 def remaining_days(until: str | None, now: int) -> str | None:
     """The days from ``now`` (milliseconds since 1970) to ``until`` (ISO 8601), rounded up."""
     end = None if until is None else parse_iso_time(until)
-    return None if end is None else str(-((now - end) // 86_400_000))
+    return None if end is None else str(-((now - end) // DAY))
 
 
 def _existing_tag(access: Access, name: str) -> str | None:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from bleepstore._time_units import DAY
 from bleepstore.access import Account, PolicyText, User, UserKey
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.http.dates import iso_time
@@ -19,8 +20,6 @@ from bleepstore.settings import IamUserSettings
 if TYPE_CHECKING:
     from bleepstore.auth.users.iam_records import Entity, GroupRecord, KeyRecord, UserRecord
 
-DAY = 86_400_000
-"""Milliseconds."""
 MAX_NAMES = 10
 """Maximum number of users in a log line."""
 APPLIED = "configured/"

@@ -26,6 +26,7 @@ from bleepstore import xml
 from bleepstore._values import HashableValue
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.s3.documents import XML_TYPE, document, read_text, translate_dialect
 from bleepstore.s3.minio_calls import follows_minio
@@ -113,3 +114,13 @@ class Configuration(HashableValue):
                 raise refusal()
 
         return replace(self, check=check)
+
+
+def accepts_invented_targets(x: Exchange) -> bool:
+    """Whether a notification rule may name a queue, topic or function that does not exist."""
+    return is_lenient(x.services)
+
+
+def accepts_minio_rules(x: Exchange) -> bool:
+    """Whether lifecycle and notification rules may exceed the limits that AWS has and MinIO does not."""
+    return follows_minio(x)

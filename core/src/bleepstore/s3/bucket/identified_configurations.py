@@ -26,13 +26,16 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import PutBucketDocument, digest
+from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.documents import XML_TYPE, document, read_document
 from bleepstore.s3.listing.paging import make_token, read_token
+from bleepstore.s3.tags import object_tags
 from bleepstore.turns import next_turn
 from bleepstore.xml import Fragment
 from bleepstore.xml.configuration_set import dump, element, load
 from bleepstore.xml.document_writer import HEAD
 from bleepstore.xml.elements import NAMESPACE, elements
+from bleepstore.xml.shapes import AnalyticsFilter, IntelligentTieringFilter, MetricsFilter, Tag
 
 MAX_CONFIGURATIONS = 1000
 MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
@@ -158,3 +161,24 @@ def _requested_id(x: Exchange) -> str:
 
 def _unknown(x: Exchange) -> S3Error:
     return S3Error("NoSuchConfiguration", BucketName=x.bucket_name or "")
+
+
+def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFilter | None) -> None:
+    """Check that a filter has one condition, or ``And`` with several. Raises S3Error."""
+    if filter is None:
+        return
+    conditions = [filter.prefix, filter.tag, filter.and_, getattr(filter, "access_point_arn", None)]
+    if sum(condition is not None for condition in conditions) != 1:
+        raise S3Error("MalformedXML")
+    tags: tuple[Tag, ...] = () if filter.tag is None else (filter.tag,)
+    prefix = filter.prefix
+    several = filter.and_
+    if several is not None:
+        prefix = several.prefix
+        tags = several.tags
+        access_point = getattr(several, "access_point_arn", None) is not None
+        if len(tags) + (prefix is not None) + access_point < 2:
+            raise S3Error("MalformedXML")
+    object_tags(tags)
+    if prefix:
+        check_key(prefix)

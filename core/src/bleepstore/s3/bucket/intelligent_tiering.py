@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
-from bleepstore.s3.bucket.configuration_checks import check_filter
-from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations
+from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations, check_filter
 from bleepstore.xml.configuration_set import INTELLIGENT_TIERING
 from bleepstore.xml.shapes import (
     IntelligentTieringConfiguration,

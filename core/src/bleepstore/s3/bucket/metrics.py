@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
-from bleepstore.s3.bucket.configuration_checks import check_filter
-from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations
+from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations, check_filter
 from bleepstore.xml.configuration_set import METRICS
 from bleepstore.xml.shapes import ListMetricsConfigurationsResult, MetricsConfiguration
 

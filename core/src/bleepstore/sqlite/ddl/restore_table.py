@@ -1,6 +1,6 @@
 """The table ``restores``. See :mod:`bleepstore.metadata.restore_commands`."""
 
-from bleepstore.metadata.restore_records import DAY
+from bleepstore._time_units import DAY
 
 RESTORE_TABLE = """CREATE TABLE IF NOT EXISTS restores (
     bucket_id  INTEGER NOT NULL,

@@ -78,7 +78,7 @@ class CheckedRows(TableRows):
             self._suspects.append(Record(page.payload(cell), cell.rowid, None))
 
     def missing(self, *prefix: object) -> Iterator[Key]:
-        return (row_checksum.key for row_checksum in self._seals.left(*prefix))
+        return (stored.key for stored in self._seals.left(*prefix))
 
     def is_in_gap(self, key: Key) -> bool:
         return any(self._seals.left(*key)) or (super().is_in_gap(key) and self._may_lack_seal(key))
@@ -142,7 +142,7 @@ class CheckedRows(TableRows):
 
         ``saved``: the rows of a backup, which may be damaged. It is read only if seals are left.
         """
-        unmatched = sum(not row_checksum.is_doubtful for row_checksum in self._seals.left())
+        unmatched = sum(not stored.is_doubtful for stored in self._seals.left())
         suspected = sum(record.row is not None for record in self._suspects)
         for row, how in chain(self._with_damaged_seals(), self._matching(saved), self._corrected()):
             self.recovered[how] += 1
@@ -160,11 +160,7 @@ class CheckedRows(TableRows):
         """A flipped bit in a row changes more than one bit of its CRC."""
         values = {self._seal(record.row) for record in self._suspects if record.row is not None}
         moved = (
-            {
-                row_checksum.value: row_checksum
-                for row_checksum in self._seals.left()
-                if row_checksum.value in values
-            }
+            {stored.value: stored for stored in self._seals.left() if stored.value in values}
             if values
             else {}
         )
@@ -173,9 +169,9 @@ class CheckedRows(TableRows):
             if (row := record.row) is not None:
                 value = self._seal(row)
                 own = (
-                    row_checksum
-                    for row_checksum in list(self._seals.left(*self.shape.key(row)))
-                    if _is_near(row_checksum, value)
+                    stored
+                    for stored in list(self._seals.left(*self.shape.key(row)))
+                    if _is_near(stored, value)
                 )
                 if (hit := next(own, moved.get(value))) is not None and self._seals.take(hit.key, hit.value):
                     yield row, SEAL_HIT
@@ -230,7 +226,7 @@ class CheckedRows(TableRows):
         for row in filter(None, (record.row for record in self._suspects)):
             key = self.shape.key(row)
             own = list(self._seals.left(*key))
-            if any(not row_checksum.is_doubtful for row_checksum in own):
+            if any(not stored.is_doubtful for stored in own):
                 continue
             if self._has_lost_seal(key):
                 yield row

@@ -56,9 +56,7 @@ class StoredChecksums(TableRows):
         # After lost commits, the pages of rows and of seals may be from different times.
         values = self._read(all_doubtful=trees.file.has_lost_commits)
         self.count = database.executemany(self._insert, values).rowcount
-        self.has_doubtful = (
-            any(row_checksum.is_doubtful for row_checksum in self.left()) if self.gaps else False
-        )
+        self.has_doubtful = any(stored.is_doubtful for stored in self.left()) if self.gaps else False
         self.gaps.sort(key=attrgetter("after"))
 
     def _read(self, *, all_doubtful: bool) -> Iterator[Key]:
@@ -115,7 +113,7 @@ class StoredChecksums(TableRows):
         return self._db.execute(self._delete, (*key, value)).rowcount > 0
 
     def put(self, seal: Seal) -> None:
-        self._db.execute(self._insert, (*row_checksum.key, row_checksum.value, row_checksum.is_doubtful))
+        self._db.execute(self._insert, (*seal.key, seal.value, seal.is_doubtful))
 
     def left(self, *prefix: object) -> Iterator[Seal]:
         """The seals whose keys begin with these values."""

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from bleepstore._time_units import MINUTE
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.interprocess.shared_memory import SharedMemory
 
 from bleepstore_admin.metrics.counters import RequestCounters
-from bleepstore_admin.metrics.request_history import COUNTS, MINUTE, RequestHistory
+from bleepstore_admin.metrics.request_history import COUNTS, RequestHistory
 from bleepstore_admin.processes import Processes
 from bleepstore_admin.request_log.reply_batches import ReplyBatches
 

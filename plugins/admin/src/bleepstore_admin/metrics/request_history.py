@@ -16,6 +16,7 @@ import asyncio
 import struct
 from collections.abc import Sequence
 
+from bleepstore._time_units import MINUTE
 from bleepstore.exchange import Services
 from bleepstore.interprocess.shared_memory import PAGE, SharedMemory
 
@@ -23,8 +24,6 @@ from bleepstore_admin.metrics.counters import DURATIONS, RECEIVED, SENT, Request
 
 COUNTS = ("requests", "client_errors", "server_errors", "received_bytes", "sent_bytes")
 MINUTES = 24 * 60
-MINUTE = 60_000
-"""Milliseconds."""
 
 _COUNTS = struct.Struct(f"{len(COUNTS)}Q")
 _ROW = struct.Struct(f"{1 + len(COUNTS)}Q")

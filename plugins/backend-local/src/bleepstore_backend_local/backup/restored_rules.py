@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from bleepstore._time_units import DAY
 from bleepstore.metadata import BucketRecord, MetadataEngine
-from bleepstore.metadata.lifecycle_rules import DAY, ParsedLifecycleRule
+from bleepstore.metadata.lifecycle_rules import ParsedLifecycleRule
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
 from bleepstore.sqlite.snapshot import SnapshotEngine

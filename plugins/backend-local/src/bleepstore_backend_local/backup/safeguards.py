@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from bleepstore._time_units import DAY
 from bleepstore.backups.due_rules import has_clock_jumped
 from bleepstore.metadata import MetadataFailed
 from bleepstore.settings import Duration
@@ -51,7 +52,7 @@ def add_keep_option(parser: ArgumentParser) -> None:
 def _days(text: str) -> int:
     """A duration is rounded up to whole days."""
     with contextlib.suppress(ValueError):
-        days = int(text) if text.isdecimal() else math.ceil(Duration.parse(text) / Duration.UNITS["d"])
+        days = int(text) if text.isdecimal() else math.ceil(Duration.parse(text) / DAY)
         if days <= MAX_DAYS:
             return days
     raise ArgumentTypeError(

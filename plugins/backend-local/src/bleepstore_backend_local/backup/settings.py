@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from bleepstore._time_units import DAY, HOUR
 from bleepstore.settings import Duration, setting
 
 if TYPE_CHECKING:
     from argparse import ArgumentParser
 
-DAY = Duration.UNITS["d"]
-_HOURLY = Duration(3_600_000)
+_HOURLY = Duration(HOUR)
 """The default of ``every``. A value from the configuration is another object."""
 ACTIONS = ("list", "find", "get", "check", "remove")
 """The actions of ``bleepstore backups``."""

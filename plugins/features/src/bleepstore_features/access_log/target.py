@@ -10,6 +10,7 @@ import time
 from collections.abc import Sequence
 from functools import lru_cache
 
+from bleepstore._time_units import DAY
 from bleepstore.access import ServiceCaller, account_number
 from bleepstore.auth.policies import acl
 from bleepstore.auth.policies.acl_controls import ENFORCED, ownership, public_access
@@ -17,7 +18,6 @@ from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.xml.shapes import AccessControlPolicy, Grant, Grantee, LoggingEnabled, Owner, TargetGrant
 
 from bleepstore_features.shared.report_writes import put_report

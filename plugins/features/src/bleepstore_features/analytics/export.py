@@ -19,12 +19,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import pairwise
 
+from bleepstore._time_units import DAY
 from bleepstore.access import ServiceCaller
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.pacer import Pacer
 from bleepstore.turns import in_turns

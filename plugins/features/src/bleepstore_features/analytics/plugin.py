@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
+from bleepstore._time_units import DAY
 from bleepstore.app.feature import Feature, lazy
 from bleepstore.exchange import Services
 from bleepstore.plugin import BackgroundTask, CommandSpec, hookimpl
 from bleepstore.upkeep.due_work import add_due_work
 
-DAY = 86_400_000
 POLL_INTERVAL = 60.0
 """Seconds between two checks whether a new day began."""
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 
+from bleepstore._time_units import DAY
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import lacks_nodes
 from bleepstore.terminal import counted
 from bleepstore.turns import in_turns

@@ -22,9 +22,6 @@ from bleepstore_features.shared.report_writes import FAULTS, authorize_report, p
 
 PIECE = 1024 * 1024
 """Bytes of a data file that are read at once."""
-MINUTE = 60_000
-HOUR = 60 * MINUTE
-"""Milliseconds."""
 
 
 class ReportObjects:

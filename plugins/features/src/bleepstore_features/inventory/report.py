@@ -28,6 +28,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from time import monotonic
 
+from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
@@ -35,7 +36,7 @@ from bleepstore.storage.disk_files import lock_folder
 
 from bleepstore_features.inventory.configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore_features.inventory.files import DataFile, ReportSpec, columns_of
-from bleepstore_features.inventory.objects import HOUR, MINUTE, ReportObjects
+from bleepstore_features.inventory.objects import ReportObjects
 from bleepstore_features.inventory.rows import copy_versions
 from bleepstore_features.shared.report_writes import FAULTS, problem_of
 

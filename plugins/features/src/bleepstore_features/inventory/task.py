@@ -11,10 +11,10 @@ import json
 import logging
 from collections.abc import AsyncIterator, Sequence
 
+from bleepstore._time_units import DAY
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable
 from bleepstore.metadata.commands import PutBucketDocument
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.metadata.rehearsal_commands import INVENTORY_REPORTS
 from bleepstore.monitoring.failing_work import is_outage
 from bleepstore.terminal import counted, format_duration

@@ -15,6 +15,7 @@ from math import ceil
 from time import monotonic
 from typing import ClassVar
 
+from bleepstore._time_units import DAY
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import Refused
@@ -50,7 +51,7 @@ PADDED = "The key begins or ends with a space. In a manifest, a space next to a 
 """The probable cause if such a key is missing or forbidden. It comes first, because messages are cut."""
 MIN_TASKS = 1000
 """Once this many tasks are done, a job fails if more than half of them have failed."""
-CONFIRMATION_TIME = 30 * 24 * 60 * 60 * 1000
+CONFIRMATION_TIME = 30 * DAY
 """Milliseconds after which a job that was not confirmed fails."""
 CONFIRMATION_INTERVAL = 60.0
 """Seconds between two checks for such jobs."""

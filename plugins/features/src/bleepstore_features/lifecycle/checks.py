@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from bleepstore._time_units import DAY
 from bleepstore.errors import S3Error
 from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES
-from bleepstore.metadata.lifecycle_rules import CLASSES, DAY, date
+from bleepstore.metadata.lifecycle_rules import CLASSES, date
 from bleepstore.xml.shapes import LifecycleConfiguration, LifecycleRule, LifecycleRuleFilter, Tag
 
 MAX_ID_LENGTH = 255

@@ -12,8 +12,7 @@ from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.document_names import LIFECYCLE
-from bleepstore.s3.bucket.configuration import Configuration
-from bleepstore.s3.bucket.configuration_checks import accepts_minio_rules
+from bleepstore.s3.bucket.configuration import Configuration, accepts_minio_rules
 from bleepstore.s3.documents import read_text, translate_dialect
 from bleepstore.storage import Layout
 from bleepstore.xml.shapes import LifecycleConfiguration

@@ -19,7 +19,7 @@ from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.bucket.configuration_checks import accepts_invented_targets, accepts_minio_rules
+from bleepstore.s3.bucket.configuration import accepts_invented_targets, accepts_minio_rules
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.event_delivery import NewSinks

@@ -12,13 +12,13 @@ from functools import partial
 from typing import Any
 from xml.etree.ElementTree import Element
 
+from bleepstore._time_units import DAY
 from bleepstore.access import ServiceCaller
 from bleepstore.auth.policies.named_buckets import is_named
 from bleepstore.auth.regions import default_region
 from bleepstore.client import AsgiTransport, Client, ClientError
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.metadata.replication import TargetState
 from bleepstore.s3.entry import SCOPE_SERVICES
 from bleepstore.s3.replica_protocol import IDENTITY, SERVER, identity

@@ -8,10 +8,10 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Sequence
 from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
+from bleepstore._time_units import DAY
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataDamaged, Reason, Refused
-from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import FailingWork, by_account
 from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots

@@ -27,7 +27,8 @@ POLL_INTERVAL = 1.0
 REST = 10
 """The pause before a pass is repeated is this many times as long as its count took, within ``PAUSES``."""
 PAUSES = (3.0, 3600.0)
-DAY = 24 * 60 * 60.0
+IDLE_INTERVAL = 24 * 60 * 60.0
+"""Seconds between two passes if none is due."""
 
 log = logging.getLogger("bleepstore.raft")
 
@@ -105,7 +106,7 @@ class Healing:
                 ended = monotonic()
                 while not must_end():
                     is_due = self._is_due or self._owed_to(dead) != owed
-                    if monotonic() - ended >= (pause if is_due else DAY):
+                    if monotonic() - ended >= (pause if is_due else IDLE_INTERVAL):
                         break
                     await asyncio.sleep(POLL_INTERVAL)
         finally:

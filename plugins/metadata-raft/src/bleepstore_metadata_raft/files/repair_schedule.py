@@ -31,7 +31,8 @@ from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 
-DAY = 24 * 60 * 60.0
+IDLE_INTERVAL = 24 * 60 * 60.0
+"""Seconds between two rounds if there is nothing to repair."""
 DELAYS = (2.0, 10.0)
 """Seconds before a round is repeated. The delay grows while rounds mend nothing."""
 REST, MAX_REST = 4, 60.0
@@ -185,7 +186,7 @@ class RepairSchedule:
                 elif self._is_due or self._files_to_move or repair.count.passed_over or self.is_draining:
                     wait = max(rest, delay)
                 else:
-                    wait = DAY
+                    wait = IDLE_INTERVAL
                     delay = DELAYS[0]
                 if (left := ended + wait - monotonic()) <= 0:
                     break

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections import Counter, defaultdict
 
+from bleepstore._time_units import DAY, HOUR, MINUTE
 from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
@@ -12,7 +13,7 @@ from bleepstore.metadata import BucketRecord, Reason, Refused
 from bleepstore.metadata.rehearsal_commands import AgeBucket
 from bleepstore.upkeep.due_work import DueWork, DueWorkFailed, Work, exclusive
 
-UNITS = {"days": 86_400_000, "hours": 3_600_000, "minutes": 60_000, "seconds": 1000}
+UNITS = {"days": DAY, "hours": HOUR, "minutes": MINUTE, "seconds": 1000}
 """Milliseconds."""
 MAX_STEPS = 100
 """Each step reads the whole bucket. The last step takes all the remaining time."""

@@ -11,9 +11,9 @@ import asyncio
 import logging
 from typing import TYPE_CHECKING
 
+from bleepstore._time_units import DAY
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataDamaged
-from bleepstore.upkeep.cleanup import DAY
 
 from bleepstore_upkeep.scrubbing.scrub_progress import SLICES, ScrubProgress
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore._time_units import DAY
 from bleepstore.cli.output import Json, Shown, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
@@ -42,7 +43,7 @@ def _days(text: str) -> int:
         BucketSettings(name="", keep_deleted=time)
     except ValueError as error:
         raise CommandFailed(str(error)) from None
-    return int(time // Duration.UNITS["d"])
+    return int(time // DAY)
 
 
 def _show(reply: Json) -> Iterator[Shown]:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from bleepstore.metadata import BucketRecord, Lock, ObjectProperties, ObjectRecord, Reason
+from bleepstore.metadata import BucketRecord, Lock, ObjectProperties, ObjectRecord, Reason, lifecycle_rules
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.default_retention import DefaultRetention, dump_default
 
 from bleepstore_testing.kits.metadata.kit_store import OWNER, Store, refused
 
-DAY = 24 * 60 * 60 * 1000
+DAY = lifecycle_rules.DAY
 
 
 async def locked_bucket(store: Store, default: DefaultRetention | None = None) -> BucketRecord:

@@ -7,6 +7,7 @@ import gzip
 import time
 
 import pytest
+from bleepstore.metadata import lifecycle_rules
 from bleepstore.storage import Target
 from bleepstore.storage.native import NativeBackend, NativeStaged
 
@@ -29,7 +30,7 @@ METADATA = {
     "long": "x" * 500,
 }
 """User metadata as S3 allows it. Values are any text without line ends."""
-DAY = 86_400_000
+DAY = lifecycle_rules.DAY
 HUGE = 64 * MIB
 
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from time import monotonic
 
+from bleepstore._time_units import HOUR
 from bleepstore.backups.child_command import ChildCommands, backup_command, placed_settings
 from bleepstore.backups.recorded_runs import record_failure, recorded_runs
 from bleepstore.exchange import Services
@@ -20,7 +21,7 @@ from bleepstore.terminal import format_duration
 
 from bleepstore_backend_local.backup.settings import BackupSettings, spelling_of
 from bleepstore_backend_local.backup.targets.schedule.child_run import Ending, log, run_child
-from bleepstore_backend_local.backup.targets.schedule.timing import HOUR, Timing
+from bleepstore_backend_local.backup.targets.schedule.timing import Timing
 
 MAX_SLEEP = 5.0
 """Seconds after which the task looks at the clock, and for runs that an operator has made."""

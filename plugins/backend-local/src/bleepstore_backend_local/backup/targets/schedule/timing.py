@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.backoff import Backoff
 from bleepstore.problems import BackupRun, BackupSchedule
 
-MINUTE = 60_000
-HOUR = 3_600_000
 MIN_RETRY = 10_000
 MAX_RETRY = 15 * MINUTE
 

@@ -15,11 +15,12 @@ from dataclasses import replace
 from itertools import chain
 from time import time_ns
 
+from bleepstore._time_units import DAY
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.storage import ENDINGS, OutOfSpace, StorageFault
 from bleepstore.storage.folder_urls import folder_of
 
-from bleepstore_backend_local.backup.settings import DAY, BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.targets.files import TargetFailed, TargetFiles
 from bleepstore_backend_local.backup.targets.local_record import LocalRecord
 from bleepstore_backend_local.backup.targets.ownership import StoreState

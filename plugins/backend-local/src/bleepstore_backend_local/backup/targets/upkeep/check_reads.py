@@ -10,10 +10,10 @@ import json
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
+from bleepstore._time_units import DAY
 from bleepstore.metadata.encryption import BLOCK
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK
 
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.encryption import HEADER
 from bleepstore_backend_local.backup.targets.files import FILE_FAULTS, MAX_STEP, TargetFiles
 from bleepstore_backend_local.backup.targets.local_record import LocalRecord

@@ -5,10 +5,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterable, Sequence
 
+from bleepstore._time_units import DAY
 from bleepstore.storage import ENDINGS
 from bleepstore.terminal import counted, format_bytes
 
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.files import BLOBS, TargetFiles
 from bleepstore_backend_local.backup.targets.points import Point, point_file
 from bleepstore_backend_local.backup.targets.source_store import Source

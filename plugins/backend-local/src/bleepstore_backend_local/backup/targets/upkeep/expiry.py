@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from itertools import pairwise
 
-from bleepstore_backend_local.backup.settings import DAY
+from bleepstore._time_units import DAY
+
 from bleepstore_backend_local.backup.targets.losses import is_loss
 from bleepstore_backend_local.backup.targets.points import Point
 

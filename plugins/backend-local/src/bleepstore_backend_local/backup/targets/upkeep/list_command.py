@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
+from bleepstore._time_units import DAY
 from bleepstore.terminal import DONE, counted, format_bytes, format_time, print_outcome, table
 
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.opening import opened_target
 from bleepstore_backend_local.backup.targets.points import Point
 from bleepstore_backend_local.backup.targets.stray_files import stray_finding

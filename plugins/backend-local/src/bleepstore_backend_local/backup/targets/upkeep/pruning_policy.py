@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum
 
-from bleepstore_backend_local.backup.settings import DAY
+from bleepstore._time_units import DAY
 
 GRACE = DAY
 """A file that no point names is kept this long, because it may belong to an unfinished run."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from bleepstore._time_units import DAY
 from bleepstore.terminal import counted, format_time
 
-from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.targets.local_record import LocalRecord
 
 QUIET = 3 * DAY
