@@ -9,7 +9,7 @@ class Backoff:
     """Delays between attempts: first ``minimum``, then twice the last one, up to ``maximum``."""
 
     def __init__(self, minimum: float, maximum: float) -> None:
-        """Delays have the unit of the arguments."""
+        """Set the bounds of the delays. Delays have the unit of the arguments."""
         self._minimum = self._delay = minimum
         self._maximum = maximum
 

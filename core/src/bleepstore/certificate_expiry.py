@@ -22,8 +22,9 @@ _NOTICE_SHARE = 5
 """A certificate is near its end in the last of this many parts of its life, but at most for _MAX_NOTICE. So a
 certificate that lives for days, and is renewed when a third is left, is never reported."""
 _PEM = re.compile(rb"-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----([^-]+)-----END ")
-_VERSION, _UTC_TIME = 0xA0, 0x17
-"""Tags of DER."""
+# Tags of DER.
+_VERSION = 0xA0
+_UTC_TIME = 0x17
 
 
 class _Validity(NamedTuple):
@@ -46,7 +47,7 @@ class LoadedCertificates:
         self._loaded = _read_validities(file)
 
     def reload(self) -> None:
-        """Call it when the process has loaded the file again."""
+        """Read the dates again. Call this after the process has reloaded the file."""
         self._loaded = _read_validities(self._file)
 
     def problems(self, now: int, section: str, reload: str, *, serves_clients: bool) -> Iterator[Problem]:
@@ -94,7 +95,7 @@ def _read_validities(file: Path) -> Sequence[_Validity]:
 
 
 def _validity(der: bytes) -> _Validity:
-    """Raises ValueError, IndexError."""
+    """Read the validity period of a certificate. Raises ValueError, IndexError."""
     certificate = _elements(der)[0][1]
     signed_part = _elements(certificate)[0][1]
     fields = [content for tag, content in _elements(signed_part) if tag != _VERSION]
@@ -117,7 +118,7 @@ def _elements(der: bytes) -> Sequence[tuple[int, bytes]]:
 
 
 def _time(tag: int, digits: bytes) -> datetime:
-    """``YYMMDDHHMMSSZ`` up to the year 2049, then ``YYYYMMDDHHMMSSZ``. Raises ValueError."""
+    """Parse ``YYMMDDHHMMSSZ``, or ``YYYYMMDDHHMMSSZ`` from the year 2050 on. Raises ValueError."""
     text = digits.decode("ascii")
     if tag == _UTC_TIME:
         text = ("19" if text >= "50" else "20") + text

@@ -116,7 +116,10 @@ class Dialect:
         return spelled
 
     def check_new_key(self, key: str) -> None:
-        """Raise S3Error if clients may not write this stored key. They can still read and delete it."""
+        """Check that clients may write this stored key.
+
+        Raise S3Error to refuse it. Clients can still read and delete it.
+        """
 
     def caller_name(self, access: _Access) -> str:
         """The value of ``${aws:username}`` in the policy of an access key or a session."""
@@ -132,7 +135,10 @@ class Dialect:
 
 
 class DialectSpec(NamedTuple):
-    """``build`` is called only in a store with this dialect, so it should import the rules."""
+    """Registers a dialect.
+
+    ``build`` is called only in a store with this dialect, so it should import the rules.
+    """
 
     name: str
     build: Callable[[], Dialect]

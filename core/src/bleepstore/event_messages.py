@@ -149,7 +149,7 @@ def _text(value: str) -> str:
 
 
 def _replication_data(failure: ReplicationFailure) -> dict[str, str]:
-    """https://docs.aws.amazon.com/AmazonS3/latest/userguide/replication-metrics-events.html"""
+    # https://docs.aws.amazon.com/AmazonS3/latest/userguide/replication-metrics-events.html
     return {
         "replicationRuleId": failure.rule,
         "destinationBucket": f"arn:aws:s3:::{failure.target}",

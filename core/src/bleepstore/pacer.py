@@ -73,7 +73,7 @@ class Pacer:
         return self._clock() - self._resumed_at >= MAX_TURN * self.scale
 
     async def pace(self) -> None:
-        """Call it between two pieces of work. Tasks continue one at a time, and accounts take turns."""
+        """Pause between two pieces of work. Tasks continue one at a time, and accounts take turns."""
         async with self._turn:
             worked = self._clock() - self._resumed_at
             await self._sleep(self.load * min(max(worked * (1 / SHARE - 1), MIN_DELAY), MAX_DELAY))

@@ -45,7 +45,7 @@ log = logging.getLogger("bleepstore.problems")
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class Problem(HashableValue):
-    """Something that an operator must mend. Only administrators see it, but it must contain no secret."""
+    """Something that an operator must fix. Only administrators see it, but it must contain no secret."""
 
     kind: str
     """Lower-case words with hyphens, such as ``disk-full``. It is a label of the gauge."""
@@ -55,19 +55,19 @@ class Problem(HashableValue):
     text: str
     """What is wrong and what follows from it, in whole sentences."""
     remedy: str
-    """The command or step that mends it, in whole sentences."""
+    """The command or step that fixes it, in whole sentences."""
     since: int = 0
     """Milliseconds since 1970. 0: the time when it was first reported."""
     is_loss: bool = False
-    """It has happened and cannot be mended. Record it: it stays until the operator acknowledges it."""
+    """It has happened and cannot be fixed. Record it: it stays until the operator acknowledges it."""
     fails_requests: bool = False
     """Requests to this node fail. The node is not ready while another node does not have this problem."""
     state: str = ""
-    """What the reporter of a recorded problem needs to find out whether it is mended. It is never shown."""
+    """What the reporter of a recorded problem needs to find out whether it is fixed. It is never shown."""
 
     @property
     def id(self) -> str:
-        """``KIND`` or ``KIND:SUBJECT``."""
+        """The name of the problem: ``KIND`` or ``KIND:SUBJECT``."""
         return f"{self.kind}:{self.subject}" if self.subject else self.kind
 
 
@@ -237,7 +237,7 @@ class Problems:
     """The plugin that makes backups sets it, in the process with the writer role. Since API 2.6."""
 
     def __init__(self, directory: Path | None = None) -> None:
-        """``directory`` contains the database. If it is ``None``, the records are only in this process."""
+        """Keep the records next to the database in ``directory``, or only in memory if it is ``None``."""
         self._directory = None if directory is None else directory / "status"
         self._unwritten: dict[str, Any] = {}
         """Documents that are not on the disk, by file name."""
@@ -265,7 +265,7 @@ class Problems:
         return [Problem(**_known(Problem, document)) for document in documents]
 
     def resolve(self, kind: str, subject: str = "") -> None:
-        """Remove a recorded problem that is mended, if it exists."""
+        """Remove a recorded problem that is fixed, if it exists."""
         name = _file_name(kind, subject)
         self._unwritten.pop(name, None)
         if self._directory is not None:

@@ -54,9 +54,10 @@ class Slots:
     """A semaphore for one event loop, at which accounts and their users take turns. Use ``async with``."""
 
     def __init__(self, count: int, *, spare: int = 0, user_spare: int = 0) -> None:
-        """``spare``: further slots, for accounts that hold none.
+        """Create ``count`` slots.
 
-        ``user_spare``: further slots, for users that hold none while their account does. Since API 2.6.
+        ``spare``: further slots, for accounts that hold none. ``user_spare``: further slots, for users that
+        hold none while their account does. Since API 2.6.
         """
         self._rota = HolderRota[asyncio.Future[None]](count, spare, user_spare)
 
@@ -122,7 +123,7 @@ class SharedThreads(ThreadPoolExecutor):
     """A thread pool in which accounts and their users take turns. A call belongs to its submitter."""
 
     def __init__(self, count: int, name: str, *, spare: int = 0, user_spare: int = 0) -> None:
-        """``name``: the prefix of the threads' names. ``spare``, ``user_spare``: as for :class:`Slots`."""
+        """Create a pool whose thread names begin with ``name``. :class:`Slots` explains the spares."""
         super().__init__(count + spare + user_spare, thread_name_prefix=name)
         self._rota = HolderRota[_Call](count, spare, user_spare)
         self._rota_lock = threading.Lock()

@@ -118,7 +118,7 @@ class Iam:
             position = {"Marker": page["Marker"]}
 
     async def authorize(self, action: str, /, **parameters: str) -> None:
-        """Raises S3Error AccessDenied if :meth:`call` would. It does not run the action."""
+        """Check the permission for :meth:`call` without running the action. Raises S3Error AccessDenied."""
         await self._transaction.authorized(action, parameters, own_keys=self._own_keys, extra=self._extra)
 
 

@@ -18,8 +18,14 @@ from typing import TYPE_CHECKING, Any, TextIO
 if TYPE_CHECKING:
     from argparse import ArgumentParser
 
-DONE, FOUND, FAILED, INTERRUPTED = 0, 1, 2, 130
-"""Exit codes: success; the command found a problem; the command failed; Ctrl-C stopped it."""
+DONE = 0
+"""Exit code: the command succeeded."""
+FOUND = 1
+"""Exit code: the command found a problem."""
+FAILED = 2
+"""Exit code: the command failed."""
+INTERRUPTED = 130
+"""Exit code: Ctrl-C stopped the command."""
 PROGRESS_INTERVAL = 0.5
 """Seconds between two updates of the progress line."""
 NO_STORE = (
@@ -127,7 +133,7 @@ def _write(stream: TextIO, text: str) -> None:
 
 
 def counted(number: int, noun: str) -> str:
-    """``1 object``, ``2,000 objects``. Since API 2.5."""
+    """Format a number with its noun: ``1 object``, ``2,000 objects``. Since API 2.5."""
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
@@ -141,7 +147,7 @@ def format_bytes(count: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """Seconds in the two largest units, without one that is zero: ``3 d 4 h``, ``1 d``. Since API 2.5."""
+    """Format seconds in the two largest units, omitting a zero: ``3 d 4 h``, ``1 d``. Since API 2.5."""
     for (unit, name), (following, smaller) in pairwise(((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))):
         if seconds >= unit:
             rest = int(seconds % unit // following)
@@ -182,7 +188,7 @@ class Line:
     """A progress line on standard error. It is shown only on a terminal."""
 
     def __init__(self, *, as_json: bool = False) -> None:
-        """``as_json``: standard output is for JSON, so :meth:`say` uses standard error. Since API 2.5."""
+        """Choose the stream: with ``as_json``, :meth:`say` writes to standard error. Since API 2.5."""
         self._as_json = as_json
         self.shown = sys.stderr.isatty()
         """Whether standard error is a terminal."""

@@ -18,7 +18,9 @@ def types_of(database, table):
 def test_each_table_is_sealed_or_listed_as_exempt(new_database):
     names = new_database().execute("SELECT name FROM sqlite_master WHERE type = 'table'")
     tables = {name for (name,) in names if "seal" not in name}
-    rows = SPECIFICATION.read_text().partition("| without seals |")[2].partition("\n\n")[0].splitlines()[2:]
+    rows = (
+        SPECIFICATION.read_text().partition("| without checksums |")[2].partition("\n\n")[0].splitlines()[2:]
+    )
     exempt = {name for row in rows for name in re.findall(r"`(\w+)`", row.split("|")[1])}
     assert tables - CHECKSUMMED.keys() == exempt - {"usage"}
 

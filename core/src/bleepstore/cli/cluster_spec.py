@@ -14,7 +14,7 @@ class ClusterSpec(Protocol):
     """A ``MetadataSpec`` with these methods. They are not a part of the plugin API."""
 
     def check(self, settings: Settings) -> Iterable[str]:
-        """Raises ConfigError for a mistake in the settings of the cluster. Returns warnings."""
+        """Check the cluster's settings, and return warnings. Raises ConfigError."""
 
     def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
         """Why the server must not listen there; empty if it may. The settings have passed :meth:`check`.
@@ -27,7 +27,7 @@ class ClusterSpec(Protocol):
 
 
 def cluster_spec(settings: Settings, plugins: Plugins) -> ClusterSpec | None:
-    """``None`` if the selected engine is not that of a cluster."""
+    """The spec of the selected engine, or ``None`` if it is not a cluster engine."""
     for specs in plugins.manager.hook.bleepstore_metadata_engines():
         for spec in specs:
             if spec.name == settings.metadata.engine and isinstance(spec, ClusterSpec):

@@ -40,7 +40,7 @@ def check_console_port(settings: Settings, plugins: Plugins) -> list[str]:
 
 
 def _warn_of_missing_apis(plugins: Plugins) -> None:
-    """The console is a client of the admin API and of IAM."""
+    """Warn if the admin API or IAM is missing, because the console calls them."""
     active = {plugin.name for plugin in plugins.inventory if plugin.active}
     missing = [name for name in ("admin", "endpoints", "iam") if name not in active]
     if missing:

@@ -61,7 +61,10 @@ def _names_served_folder(arguments: Sequence[str]) -> bool:
 
 
 def drop() -> None:
-    """Call this before a folder is served. Its settings can come from a source that was not read above."""
+    """Take the current folder off ``sys.path`` again.
+
+    Call this before a folder is served: its settings can come from a source that was not read above.
+    """
     global _is_restored
     if _is_restored and _current in sys.path:
         sys.path.remove(_current)

@@ -124,7 +124,10 @@ def _own_server(options: Namespace) -> str:
 
 
 def _server_settings(options: Namespace) -> ServerSettings:
-    """A run file is sufficient. The variables can name missing files, which its server has skipped."""
+    """Find the server's settings.
+
+    A run file is sufficient. The variables can name missing files, which its server has skipped.
+    """
     address, _ = read_run_file(os.environ)
     if options.config is not None or not address:
         return configuration(options.config, store=False)[0].settings.server

@@ -176,7 +176,7 @@ def _bind(settings: Settings, option: str) -> list[socket.socket]:
 
 
 def check_exposed_files(settings: Settings, sources: Sources) -> None:
-    """Raises ConfigError if clients of a served folder could reach a file of the server."""
+    """Check that clients of a served folder cannot reach the server's files. Raises ConfigError."""
     if settings.storage.backend != FILES or (database := database_path(settings)) is None:
         return
     from bleepstore.cli import current_folder

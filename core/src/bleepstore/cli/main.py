@@ -130,7 +130,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parsed(parser: Parser, given: list[str]) -> argparse.Namespace:
-    """By default, argparse accepts no option between a command's arguments after an optional DIR."""
+    """Parse the command line. Unlike plain argparse, this accepts options after an optional DIR."""
     options, unknown = parser.parse_known_args(given)
     command = options.command_parser  # of a plugin, it may be any ArgumentParser
     if unknown and getattr(command, "is_on_store", False) and not any(word[:1] == "-" for word in unknown):
@@ -169,7 +169,7 @@ def _with_complete_commands(text: str, options: argparse.Namespace) -> str:
 
 
 def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
-    """``help`` and ``version`` are answered here, unless a plugin has a command with that name."""
+    """Choose the parser. This handles ``help`` and ``version``, unless a plugin has such a command."""
     word, *rest = given or [""]
     if word not in ("help", "version") or word in parser_of(["--help"]).subcommands:
         return _with_action(parser_of(given), given)
@@ -391,7 +391,7 @@ def _configure(parser: Parser, spec: CommandSpec) -> None:
 
 
 def _refusal(spec: CommandSpec) -> Callable[[argparse.Namespace], int] | None:
-    """It replaces a command of a plugin of BleepStore that does not run on this system."""
+    """A stand-in that fails with the reason, if one of our commands cannot run on this system."""
     package = (spec.module or "").partition(".")[0].replace("_", "-")
     reason = next((part.left_out for part in PARTS.values() if part.package == package), "")
 

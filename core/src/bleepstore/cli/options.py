@@ -69,7 +69,7 @@ def server_address(options: Namespace, settings: Settings) -> str:
 def signing_settings(options: Namespace) -> Settings:
     """The settings of a command that signs with the keys of the first account.
 
-    If the shell has another key for AWS, its user may expect the rights of that key. This is noted once.
+    If the shell has another key for AWS, its user may expect that key's permissions. This is noted once.
     """
     settings = configuration(options.config, None, getattr(options, "overrides", None), store=False)[
         0
@@ -226,7 +226,10 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
 
 
 def check_trial(settings: Settings) -> None:
-    """Raises ConfigError. Some commands write into the folder of the objects before they open the store."""
+    """Check that a test restore uses its own objects folder. Raises ConfigError.
+
+    Some commands write to that folder before they open the store.
+    """
     from bleepstore.metadata._store_layout import check_own_objects, trial_file
 
     if (database := database_path(settings)) is not None and os.path.lexists(trial_file(database)):
@@ -324,7 +327,7 @@ def local_endpoint(server: ServerSettings, port: int | None = None) -> str:
 
 
 def check_exposure(loaded: Configuration) -> None:
-    """Raises ConfigError if other machines could connect and no keys are configured.
+    """Refuse to listen for other machines unless keys are configured. Raises ConfigError.
 
     The default keys are public. They are accepted if the configuration contains them explicitly. Raises
     BindFailed if the host name is unknown.
@@ -352,7 +355,7 @@ def check_exposure(loaded: Configuration) -> None:
 
 
 def check_workers(settings: Settings) -> None:
-    """Raises ConfigError if this system cannot run the configured number of workers."""
+    """Check that this system can run the configured number of workers. Raises ConfigError."""
     if settings.server.workers not in ("auto", 1) and not system.HAS_WORKERS:
         remedy = "set --workers or server.workers to 1 or auto, or use Linux, macOS or WSL"
         raise ConfigError(system.not_on_windows("servers with several workers", remedy))

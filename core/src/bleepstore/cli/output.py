@@ -92,7 +92,7 @@ def styled(*parts: tuple[str, str]) -> Text:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[Shown]], *, right: Iterable[int] = ()) -> Table:
-    """``right``: numbers of the columns that are aligned to the right."""
+    """Build a table. ``right`` has the indexes of the right-aligned columns."""
     result = Table(box=None, header_style="bold", pad_edge=False, padding=(0, 2, 0, 0))
     for number, name in enumerate(head):
         result.add_column(name, justify="right" if number in right else "left", overflow="fold")

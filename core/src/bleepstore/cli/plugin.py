@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bleepstore.cli.examples import EXAMPLES
 from bleepstore.plugin import API_VERSION, CommandSpec, hookimpl
 
 COMMANDS = {
@@ -20,6 +19,22 @@ COMMANDS = {
     ),
 }
 """Name, help and module of the commands of each group."""
+EXAMPLES = (
+    "bleepstore serve ./data  # the directory is created at the first start",
+    "bleepstore serve ./data --port 9000 --bucket photos",
+    "bleepstore serve ./state --files ./share --read-only  # the files of a folder, as they are",
+    "bleepstore config init new.yaml  # write a file with comments",
+    "bleepstore config check bleepstore.yaml",
+    "bleepstore config show  # all settings, and where each comes from",
+    "bleepstore config schema > bleepstore.schema.json  # for editors",
+    "bleepstore health http://127.0.0.1:9000",
+    "bleepstore health http://127.0.0.1:9000 --files --wait 2h  # before you stop the next node",
+    "bleepstore presign s3://photos/2026/cat.jpg --expires 1h  # a link to download",
+    "bleepstore presign put s3://photos/new.jpg  # a link to upload",
+    "bleepstore plugins",
+    "bleepstore completion bash > bleepstore.bash",
+)
+"""The examples in the help of these commands. ``tests/release/pages`` runs them."""
 
 
 class CommandLinePlugin:

@@ -129,7 +129,7 @@ class Serve(Launcher):
 
 
 def _without_parents(folder: str) -> str:
-    """A path with ``..`` would stop working if the current folder is removed."""
+    # A path with ``..`` would stop working if the current folder is removed.
     return os.path.realpath(os.path.expanduser(folder)) if ".." in folder.split("/") else folder  # noqa: PTH111 - Path.expanduser can raise
 
 

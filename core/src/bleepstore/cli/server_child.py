@@ -50,7 +50,7 @@ def _exit_with_parent(parent: int) -> None:
 
 
 def _remove_own_tmpdir() -> None:
-    """The folder is renamed first, so that the command cannot add a file."""
+    # The folder is renamed first, so that the command cannot add a file.
     from bleepstore.backups.child_command import _OWN_TMPDIR
 
     if folder := os.environ.get(_OWN_TMPDIR):
@@ -61,7 +61,7 @@ def _remove_own_tmpdir() -> None:
 
 
 def _settings(digest: bytes, rest: bytes, pickled: dict[str, tuple[bytes, bytes]]) -> Settings:
-    """Raises CommandFailed."""
+    """Unpickle the server's settings. Raises CommandFailed if an upgrade has changed their classes."""
     from dataclasses import replace
 
     from bleepstore.backups.child_command import settings_digest

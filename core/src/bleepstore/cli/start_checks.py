@@ -17,7 +17,7 @@ DEFAULT_KEYS = "the configured keys are the public defaults: set your own auth.a
 
 
 def check_configuration(loaded: Configuration, plugins: Plugins) -> list[str]:
-    """Raises CommandFailed for the first mistake. Returns warnings, in addition to those of the loader."""
+    """Run the checks that the loader does not, and return their warnings. Raises CommandFailed."""
     settings = loaded.settings
     warnings = list[str]()
     check_workers(settings)

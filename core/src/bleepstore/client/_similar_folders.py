@@ -56,10 +56,11 @@ def _spelled(text: str) -> str:
 
 
 async def missing_folder(client: Client, bucket: str, prefix: str) -> MissingFolder | None:
-    """``None`` if an object has this prefix, which ends with a slash. Since API 2.7.
+    """Look for folders with a similar name if no object has this prefix. Since API 2.7.
 
-    It makes a limited number of listings, and raises no ClientError. If the first one fails, for example
-    because the caller may not list, the result is ``None``.
+    The prefix ends with a slash. Returns ``None`` if the folder exists. It makes a limited number of
+    listings, and raises no ClientError. If the first one fails, for example because the caller may not list,
+    the result is ``None``.
     """
     missing = None
     search = _Search(client, bucket)
@@ -105,7 +106,7 @@ class _Search:
             try:
                 page = await self._client.list_objects(self._bucket, parent, "/", after)
             except ClientError as error:
-                if error.status != 403:  # the caller may have rights only further down
+                if error.status != 403:  # the caller may have permissions only further down
                     raise
                 break
             folders += [folder for folder in page.folders if fold(folder[len(parent) :]) == folded]

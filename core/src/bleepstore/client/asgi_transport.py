@@ -45,8 +45,9 @@ class AsgiTransport(Transport):
         host: str = "127.0.0.1:9000",
         headers: Mapping[str, str] | None = None,
     ) -> None:
-        """``client``: IP address of the person for whom the requests are sent. ``host``: the Host header.
+        """Create a transport that calls the application directly.
 
+        ``client``: IP address of the person for whom the requests are sent. ``host``: the Host header.
         ``headers``: added to each request without a signature, for example those of a proxy
         (``x-forwarded-for``).
         """
@@ -57,7 +58,7 @@ class AsgiTransport(Transport):
         self.host = host
 
     async def send(self, request: Request) -> Reply:
-        """See :class:`Transport`."""
+        """Pass a request to the application. See :class:`Transport`."""
         path, _, query = request.target.partition("?")
         pairs = {**self._headers, **request.headers}.items()
         scope = {

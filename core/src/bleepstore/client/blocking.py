@@ -102,7 +102,7 @@ class BlockingClient:
         return self._result(read(), "XML")
 
     def call(self, method: str, *path: str, content: Any = None, **query: str | int | None) -> dict[str, Any]:
-        """See :meth:`Client.admin`."""
+        """Call the admin API. See :meth:`Client.admin`."""
         return self._result(self.client.admin(method, *path, content=content, **query), "JSON")
 
     def pages(self, element: str, *path: str, **query: str | int | None) -> Iterator[dict[str, Any]]:
@@ -116,15 +116,15 @@ class BlockingClient:
             following = after if isinstance(after, dict) else {"after": after}
 
     def iam(self, action: str, **parameters: str) -> Element:
-        """See :meth:`Client.iam`."""
+        """Call an action of IAM. See :meth:`Client.iam`."""
         return self._result(self.client.iam(action, **parameters), "XML")
 
     def sts(self, action: str, **parameters: str) -> Element:
-        """See :meth:`Client.sts`."""
+        """Call an action of STS. See :meth:`Client.sts`."""
         return self._result(self.client.sts(action, **parameters), "XML")
 
     def iam_members(self, action: str, element: str, **parameters: str) -> list[Element]:
-        """See :meth:`Client.iam_members`."""
+        """Read all pages of an IAM listing. See :meth:`Client.iam_members`."""
 
         async def read() -> list[Element]:
             return [member async for member in self.client.iam_members(action, element, **parameters)]
@@ -134,7 +134,7 @@ class BlockingClient:
     def iam_members_of_users(
         self, action: str, element: str, users: Sequence[str]
     ) -> dict[str, list[Element]]:
-        """:meth:`iam_members` for each ``UserName``, on several connections."""
+        """Call :meth:`iam_members` for each ``UserName``, on several connections."""
         remaining = iter(users)
         members = dict[str, list[Element]]()
 
@@ -161,7 +161,7 @@ class BlockingClient:
             raise self._failure(error, language) from error
 
     def _failure(self, error: ClientError, language: str) -> CommandFailed:
-        """``language`` is the format of the server's error documents."""
+        """Explain an error to the user. ``language`` is the format of the server's error documents."""
         if error.content.startswith(b"{") if language == "JSON" else b"<Code>" in error.content:
             text = f"{error.code}: {error.message}"
             if error.code in WRONG_KEYS:

@@ -39,7 +39,7 @@ class _Record(NamedTuple):
 
 
 def find_layout(text: str, delimiter: str | None, skip_lines: int | None, *, has_header: bool) -> Layout:
-    """``delimiter`` and ``skip_lines``: the values that are known."""
+    """Guess the layout of a CSV text. Pass ``delimiter`` and ``skip_lines`` if they are known."""
     start = skip_lines or 0
     if separator := _SEPARATOR_LINE.match(text):  # Excel's way to name the delimiter
         delimiter, start = delimiter or separator[1], 1 if skip_lines is None else skip_lines

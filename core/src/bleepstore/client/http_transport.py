@@ -64,7 +64,7 @@ class HttpTransport(Transport):
         proxy: SecretUrl | None = None,
         timeout: float | None = None,
     ) -> None:
-        """``endpoint``: ``http://HOST:PORT`` or ``https://...``, with a path if the server has one.
+        """Create a transport to ``http://HOST:PORT`` or ``https://...``, which may end with a path.
 
         ``tls``: the default accepts certificates of the authorities of the system, or of those in
         ``AWS_CA_BUNDLE``. ``max_idle``: maximum number of connections that are kept for further requests.
@@ -102,7 +102,7 @@ class HttpTransport(Transport):
         self._idle: list[_Connection] = []
 
     async def send(self, request: Request) -> Reply:
-        """See :class:`Transport`."""
+        """Send a request on an idle or a new connection. See :class:`Transport`."""
         if self._forwarder is not None:
             target = f"http://{self.host}{request.target}"
             headers = {**request.headers, **self._forwarder.headers}
@@ -147,7 +147,7 @@ class HttpTransport(Transport):
             raise self._unreachable(error) from error
 
     async def _connect_through(self, proxy: Proxy) -> tuple[_Reader, asyncio.StreamWriter]:
-        """Raises OSError."""
+        """Connect to the proxy, and open a tunnel if the server uses TLS. Raises OSError."""
         with contextlib.ExitStack() as on_failure:
             try:
                 async with asyncio.timeout(self.timeout or CONNECT_TIMEOUT):
@@ -200,7 +200,7 @@ class HttpTransport(Transport):
             return await self._exchange(await self._connect(), request)
         body = _Body(self, connection, reusable=is_sent and reply.status != 408)
         if reply.is_complete and not reply.pieces:
-            body.end()  # also if the caller does not read
+            body.end()  # even if the caller does not read
         return Reply(reply.status, reply.headers, body.pieces(), body.aclose, header_text(reply.reason))
 
     def keep(self, connection: _Connection) -> None:
@@ -249,7 +249,7 @@ class _Body:
         self.end()
 
     def end(self) -> None:
-        """The reply is complete."""
+        """Mark the reply as complete."""
         connection, self._connection = self._connection, None
         if connection is not None:
             if self._reusable and connection.reply.stays_open:
@@ -291,7 +291,7 @@ class _Reader(asyncio.StreamReader):
             self._socket = None
 
     def set_exception(self, exc: Exception) -> None:
-        """The connection is lost. What has arrived can still be read."""
+        """Record the loss of the connection. The bytes that have arrived can still be read."""
         self.alert = exc if isinstance(exc, SSLError) else None
         if self._socket is not None:
             with contextlib.suppress(OSError):
@@ -361,7 +361,9 @@ class _ParsedReply:
     def on_headers_complete(self) -> None:
         self._continue.set()
         if (status := self._parser.get_status_code()) >= 200:
-            self.status, self.stays_open, self._overhead = status, self._parser.should_keep_alive(), 0
+            self.status = status
+            self.stays_open = self._parser.should_keep_alive()
+            self._overhead = 0
             self.is_complete = self._method == "HEAD" or status in (204, 304)
             if "transfer-encoding" not in self.headers:
                 self._left = int(self.headers.get("content-length", 0))
@@ -391,7 +393,8 @@ class _Connection:
 
     def begin(self, method: str, timeout: float) -> _ParsedReply:
         """Prepare for a request. ``timeout``: seconds for the server to send or take the next bytes."""
-        self.timeout, self.reply = timeout, _ParsedReply(method, self._continue)
+        self.timeout = timeout
+        self.reply = _ParsedReply(method, self._continue)
         self._continue.clear()
         self.has_consumed_body = False
         return self.reply
@@ -402,7 +405,7 @@ class _Connection:
         return is_recent and self._reader.is_silent() and not self._writer.is_closing()
 
     def rest(self) -> None:
-        """The connection is idle from now on."""
+        """Mark the connection as idle."""
         self._reader.release()
         self.idle_since = monotonic()
 

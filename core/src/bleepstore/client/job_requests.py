@@ -32,13 +32,13 @@ ACLS = (
 
 
 def replace_tags(tags: Iterable[tuple[str, str]]) -> JobOperation:
-    """The objects get these pairs of key and value, and lose all other tags."""
+    """The operation that replaces all tags of each object with these pairs of key and value."""
     tag_set = tuple(shapes.S3Tag(key=key, value=value) for key, value in tags)
     return JobOperation(s3_put_object_tagging=shapes.S3SetObjectTaggingOperation(tag_set=tag_set))
 
 
 def add_tags(tags: Iterable[tuple[str, str]]) -> JobOperation:
-    """The objects get these pairs of key and value, and keep their other tags."""
+    """The operation that adds these pairs of key and value to the tags of each object."""
     return JobOperation(s3_add_object_tagging=replace_tags(tags).s3_put_object_tagging)
 
 
@@ -48,7 +48,7 @@ def remove_tags() -> JobOperation:
 
 
 def copy_to(bucket: str, folder: str = "", storage_class: str | None = None) -> JobOperation:
-    """Each copy has the whole key of its source below the folder."""
+    """The operation that copies objects. Each copy has the whole key of its source below the folder."""
     copy = shapes.S3CopyObjectOperation(
         target_resource=ARN + bucket, target_key_prefix=folder or None, storage_class=storage_class
     )
@@ -56,13 +56,13 @@ def copy_to(bucket: str, folder: str = "", storage_class: str | None = None) -> 
 
 
 def set_acl(name: str) -> JobOperation:
-    """``name``: one of :data:`ACLS`."""
+    """The operation that sets a canned ACL, which is one of :data:`ACLS`."""
     policy = shapes.S3AccessControlPolicy(canned_access_control_list=name)
     return JobOperation(s3_put_object_acl=shapes.S3SetObjectAclOperation(access_control_policy=policy))
 
 
 def set_retention(mode: str | None, until: str | None, *, bypass_governance: bool = False) -> JobOperation:
-    """``until``: a time in ISO 8601. Without mode and time, the retention is removed."""
+    """The operation that sets a retention until a time in ISO 8601, or removes it if both are ``None``."""
     change = shapes.S3SetObjectRetentionOperation(
         retention=shapes.S3Retention(mode=mode, retain_until_date=until),
         bypass_governance_retention=bypass_governance,

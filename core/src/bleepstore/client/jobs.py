@@ -59,7 +59,7 @@ class JobCalls:
         return _read(shapes.CreateJobResult, reply).job_id or ""
 
     async def check_may_create(self) -> None:
-        """Raises the error that :meth:`create` would raise for a missing right. It changes nothing."""
+        """Check the permission for :meth:`create`, and raise the error that it would. Nothing changes."""
         try:
             await self._call("POST", "/none/tasks")  # the same action, for a job that does not exist
         except ClientError as error:
@@ -79,7 +79,7 @@ class JobCalls:
             sent += len(lines)
 
     async def request_status(self, job_id: str, status: str) -> None:
-        """``Ready`` confirms a job, and ``Cancelled`` cancels it."""
+        """Confirm a job with the status ``Ready``, or cancel it with ``Cancelled``."""
         await self._call("POST", f"/{job_id}/status", {"requestedJobStatus": status})
 
     async def page_of_jobs(self, token: str = "", limit: int = 0) -> tuple[Sequence[JobListDescriptor], str]:

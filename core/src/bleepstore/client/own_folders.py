@@ -10,7 +10,7 @@ from typing import Any
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
 class OwnFolder:
-    """A bucket or a folder in which the caller has rights."""
+    """A bucket or a folder in which the caller has permissions."""
 
     bucket: str
     prefix: str = ""
@@ -20,7 +20,7 @@ class OwnFolder:
 
     @property
     def path(self) -> str:
-        """``lake/raw/``, or ``lake`` for a whole bucket."""
+        """The bucket with the prefix: ``lake/raw/``, or ``lake`` for a whole bucket."""
         return f"{self.bucket}/{self.prefix}" if self.prefix else self.bucket
 
     @property

@@ -203,7 +203,7 @@ def _row(line: bytes) -> dict[str, str]:
 
 
 def _with_unique_names(members: list[tuple[str, Any]]) -> dict[str, Any]:
-    """``SELECT s.a.id, s.b.id`` has two columns with one name. The second gets its position: ``id (2)``."""
+    """Add the position to a repeated column name: ``SELECT s.a.id, s.b.id`` gives ``id`` and ``id (2)``."""
     values: dict[str, Any] = {}
     for position, (name, value) in enumerate(members, 1):
         values[f"{name} ({position})" if name in values else name] = value

@@ -1,7 +1,7 @@
 """Changes the replication rules of a bucket. Elements that a change does not concern stay as they are.
 
 Read the document with GetBucketReplication. Write it with PutBucketReplication, or call
-DeleteBucketReplication if no rule is left. The server checks the rules and the rights.
+DeleteBucketReplication if no rule is left. The server checks the rules and the permissions.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/replication-add-config.html
 """
@@ -43,7 +43,7 @@ class ReplicationRules:
     """A replication configuration."""
 
     def __init__(self, root: Element | None = None) -> None:
-        """``root``: the reply of GetBucketReplication, which is changed; ``None`` if there are no rules."""
+        """Edit the reply of GetBucketReplication in place. Without ``root``, begin with no rules."""
         if root is None:
             root = Element("ReplicationConfiguration")
             _set(root, "Role", _ROLE)
@@ -102,7 +102,7 @@ class ReplicationRules:
             _set(element, "Destination/Bucket", f"arn:aws:s3:::{rule.target}")
 
     def remove(self, id: str) -> None:
-        """Raises KeyError if the rule is missing."""
+        """Remove a rule. Raises KeyError if it is missing."""
         self._root.remove(self._element(id))
 
     def convert(self) -> None:

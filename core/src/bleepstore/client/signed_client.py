@@ -51,9 +51,10 @@ class Client(S3Calls):
         user_agent: str = "",
         session_token: Secret | None = None,
     ) -> None:
-        """``user_agent``: the header User-Agent of all requests, for logs of the server.
+        """Create a client that signs its requests with these keys.
 
-        ``session_token``: the token of temporary keys. Since API 2.5.
+        ``user_agent``: the header User-Agent of all requests, for logs of the server. ``session_token``: the
+        token of temporary keys. Since API 2.5.
         """
         self._session_token = session_token
         self.transport = transport
@@ -230,7 +231,7 @@ class Client(S3Calls):
         await self.transport.aclose()
 
     def _signing_time(self) -> float | None:
-        """Seconds since 1970, or ``None`` for the time of this process."""
+        """The time for signatures in seconds since 1970, or ``None`` to use the local clock."""
         return None
 
     async def _send(
@@ -348,13 +349,15 @@ def _refusal(status: int, content: bytes) -> ClientError:
     if content.startswith(b"{"):
         try:
             document = json.loads(content)
-            code, message = str(document.get("code", "")), str(document.get("message", ""))
+            code = str(document.get("code", ""))
+            message = str(document.get("message", ""))
         except ValueError:
             pass
     elif content.strip():
         try:
             root = _parsed(status, content)
-            code, message = root.findtext(".//{*}Code") or "", root.findtext(".//{*}Message") or ""
+            code = root.findtext(".//{*}Code") or ""
+            message = root.findtext(".//{*}Message") or ""
         except ClientError:
             pass
     if not code:

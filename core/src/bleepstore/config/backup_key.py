@@ -14,7 +14,7 @@ from bleepstore.settings import Settings
 
 
 def backup_section(settings: Settings) -> object | None:
-    """``None`` without the local backend, and if a plugin for an earlier release has taken the name."""
+    """The local backend's section ``backup``, unless it is absent or an older plugin has taken its name."""
     section = settings.sections.get("backup")
     return section if hasattr(section, "include_keys") else None
 

@@ -46,7 +46,7 @@ def bucket_references(settings: Settings) -> Iterator[BucketReferences]:
 
 
 def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tuple[str, ...]:
-    """Raises ConfigError for the first invalid entry. Returns warnings."""
+    """Check all settings that name buckets, and return warnings. Raises ConfigError."""
     warnings = []
     for at, entries, is_lenient in bucket_references(settings):
         is_list = at[-1] == SOURCES and at[0] != "server"
@@ -63,7 +63,7 @@ def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tu
 
 
 def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:
-    """Raises ConfigError for an invalid entry of ``buckets``. ``source`` maps an index to its origin."""
+    """Check the setting ``buckets``. ``source`` maps an index to its origin. Raises ConfigError."""
     accounts = ConfiguredAccounts(settings.auth)
     owners: dict[str, Account | None] = {}
     for n, configured in enumerate(settings.buckets):
@@ -76,7 +76,7 @@ def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:
 
 
 def check_reference(settings: Settings, entry: str, source: str, *, allows_all: bool = False) -> None:
-    """Raises ConfigError unless ``entry`` is a valid name, and its owner is configured."""
+    """Check that an entry is a valid bucket name with a configured owner. Raises ConfigError."""
     bucket = NamedBucket.parse(entry)
     if bucket.owner == "":
         raise ConfigError(f"{source}: {entry!r}: expected BUCKET or OWNER/BUCKET")

@@ -21,7 +21,7 @@ PLUGIN = "sqlite"
 
 
 def built_in_engine() -> BuiltInEngine:
-    """Raises ConfigError if the installation is damaged, because no answer about a store may be guessed."""
+    """Load the SQLite engine's checks. Raises ConfigError if they are missing: a guess could harm a store."""
     for point in plugins_of(CORE_PACKAGE):
         if point.name == PLUGIN:
             engine: BuiltInEngine = point.load()._built_in_engine()

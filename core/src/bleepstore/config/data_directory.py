@@ -74,7 +74,7 @@ def _value(settings: Settings, setting: str) -> Path | None:
 
 
 def database_path(settings: Settings) -> Path | None:
-    """``None`` if the metadata engine has no file."""
+    """The path of the database, or ``None`` if the metadata engine has no file."""
     return _value(settings, f"metadata.{settings.metadata.engine}.path")
 
 
@@ -113,7 +113,7 @@ def _has_node_identity(database: Path) -> bool:
 
 
 def left_cluster_path(database: Path) -> Path:
-    """``cluster leave`` deletes the identity of a node. With this file, the next start finds its data."""
+    """The file by which a start finds its data after ``cluster leave`` has deleted the node's identity."""
     return database.with_name(f"{database.name}-left")
 
 
@@ -137,7 +137,7 @@ def locate(settings: Settings) -> Settings:
 
 
 def _sqlite_path_of_node(settings: Settings) -> Path | None:
-    """``metadata.sqlite.path``, if it is the only path that is configured for the database of a node."""
+    """The value of ``metadata.sqlite.path``, if a node has no other path for its database."""
     is_node = settings.metadata.engine == "raft"
     if is_node and SQLITE_PATH in settings.sources and RAFT_PATH not in settings.sources:
         return _value(settings, SQLITE_PATH)
@@ -145,7 +145,7 @@ def _sqlite_path_of_node(settings: Settings) -> Path | None:
 
 
 def _locate_node(settings: Settings, sqlite_path: Path) -> Settings:
-    """Raises ConfigError if several databases or folders exist."""
+    """Set a node's paths from ``metadata.sqlite.path``. Raises ConfigError if several stores match."""
     earlier = _database_of_earlier_node(settings, sqlite_path)
     if earlier is not None:
         # Its objects are in the configured or the default folder, wherever metadata.sqlite.path is.
@@ -223,7 +223,7 @@ def has_folder_record(directory: Path) -> bool:
 
 
 def check_engines(settings: Settings) -> None:
-    """Raise ConfigError if the settings select an engine or a backend that Windows lacks."""
+    """On Windows, refuse an engine or a backend that does not run there. Raises ConfigError."""
     if settings.metadata.engine == "raft" and (reason := PARTS["raft"].left_out):
         raise ConfigError(reason)
     if settings.storage.backend == FILES and (reason := system.not_on_windows("served folders")):
@@ -231,9 +231,9 @@ def check_engines(settings: Settings) -> None:
 
 
 def check_system(settings: Settings, data: Path | str | None = None) -> None:
-    """Raise ConfigError if the settings or the store need a part that Windows lacks. It only reads.
+    """On Windows, refuse settings or a store that need a missing part. Raises ConfigError.
 
-    ``data``: a data directory that replaces the paths of the settings.
+    This only reads. ``data``: a data directory that replaces the paths of the settings.
     """
     if not (no_clusters := PARTS["raft"].left_out):
         return
@@ -265,7 +265,7 @@ def _warn_of_default(section: Any, at: str) -> None:
 
 
 def _check_present(database: Path) -> None:
-    """Raise ConfigError if objects exist without their database: a start would create an empty one."""
+    """Refuse objects without their database, because a start would create an empty one."""
     if _exists(database.parent / STORE_ID) and not _exists(database):
         raise ConfigError(
             f"metadata.sqlite.path: {database.parent} has objects but no {database.name}: "
@@ -290,14 +290,14 @@ def missing_database(settings: Settings) -> Path | None:
 
 
 def check_not_shared(settings: Settings) -> None:
-    """Raise ConfigError if the store is next to the system folder of MinIO."""
+    """Refuse a store that is next to MinIO's system folder. Raises ConfigError."""
     database = database_path(settings)
     if database is not None and any(_exists(database.parent / name) for name in SYSTEM_FOLDERS):
         _check_not_minio(database.parent)
 
 
 def check_writable(settings: Settings) -> None:
-    """Raise ConfigError with the remedy if the user of the process may not write the store.
+    """Check that this user may write the store. Raises ConfigError with the remedy.
 
     The engines report all other errors, such as a file system that is read-only.
     """
@@ -393,7 +393,7 @@ def note_configured_files(settings: Settings, configuration: Path | None) -> Non
 
 
 def _check_not_minio(*folders: Path | None) -> None:
-    """Raise ConfigError if a new store would be created in a volume of MinIO: its buckets would seem lost."""
+    """Refuse to create a store in a MinIO volume, whose buckets would seem lost. Raises ConfigError."""
     for folder in filter(None, folders):
         if is_volume(folder):
             can_serve = not system.not_on_windows("served folders")

@@ -31,7 +31,7 @@ class Expansion:
     def __init__(
         self, file: ConfigFile, environ: Mapping[str, str], ignored: Collection[KeyPath] = ()
     ) -> None:
-        """``ignored``: sections that are not read, and whose variables can be missing."""
+        """Prepare to expand a file. Variables may be missing in the ``ignored`` sections."""
         self._file = file
         self._environ = environ
         self._ignored = ignored

@@ -39,7 +39,10 @@ class Exposure(NamedTuple):
 
 
 def check_places(settings: Settings, database: Path, folder: ServedFolder) -> None:
-    """Raise ConfigError if clients could read the store or its configuration. Commands check only this."""
+    """Check that clients cannot read the store or its configuration. Raises ConfigError.
+
+    Commands run only this check.
+    """
     _check(settings, database, folder, ())
 
 
@@ -49,7 +52,7 @@ def check_start(
     searched: Sequence[Path] = (),
     environ: Mapping[str, str] | None = None,
 ) -> None:
-    """Raise ConfigError if this process must not serve the folder.
+    """Check that this process can safely serve the folder. Raises ConfigError.
 
     ``searched``: the files that the next start would read if they existed. ``environ``: further variables.
     """

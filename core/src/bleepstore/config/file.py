@@ -27,7 +27,7 @@ _JSON_TOKEN = re.compile(r'("(?:[^"\\]|\\.)*")(\s*:)?|[][{},\n]')
 
 
 def dotted(at: KeyPath) -> str:
-    """``auth.users[1].access_key`` for ``("auth", "users", "[1]", "access_key")``."""
+    """Join a path such as ``("auth", "users", "[1]", "access_key")`` to ``auth.users[1].access_key``."""
     return ".".join(at).replace(".[", "[")
 
 
@@ -38,7 +38,7 @@ class ConfigFile(HashableValue):
     lines: dict[KeyPath, int]
 
     def where(self, at: KeyPath) -> str:
-        """``FILE:LINE`` of a key, or of the nearest section around it."""
+        """Locate a key, or the nearest section around it, as ``FILE:LINE``."""
         while at and at not in self.lines:
             at = at[:-1]
         return f"{self.path}:{self.lines[at]}" if at else str(self.path)
@@ -88,12 +88,12 @@ def read_file(path: Path) -> ConfigFile:
 
 
 def read_yaml(path: Path) -> tuple[Any, dict[KeyPath, int]]:
-    """:func:`read_value` for a file. Raises ConfigError."""
+    """Read a file with :func:`read_value`. Raises ConfigError."""
     return read_value(read_text(path, comments=_COMMENTS), str(path))
 
 
 def _check_decoded(value: Any, lines: dict[KeyPath, int], name: str, text: str) -> None:
-    """Raises ConfigError if bytes that are not UTF-8 were in a value, and not in a comment."""
+    """Refuse bytes that are not UTF-8, unless they are in a comment. Raises ConfigError."""
     for at in _undecoded(value, ()) if _UNDECODED in text else ():
         line = next((f" in line {lines[at[:n]]}" for n in range(len(at), 0, -1) if at[:n] in lines), "")
         raise ConfigError(f"{name}: is not UTF-8 text{line}; save it as UTF-8")
@@ -199,7 +199,7 @@ def _without_collections() -> Iterator[None]:
 
 @_without_collections()
 def _yaml(path: Path, text: str, *, is_value: bool = False) -> ConfigFile:
-    """``is_value``: the text may be any value. The tree has it under the key ``""``."""
+    """Parse YAML. With ``is_value``, the text may be any value, which the tree has under the key ``""``."""
     import yaml
 
     from bleepstore.config.libyaml_loader import composed

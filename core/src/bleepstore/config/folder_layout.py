@@ -43,7 +43,7 @@ LOSS = "The files stay, but the new store has no users, policies, tags, ACLs or 
 
 
 def check_served_store(settings: Settings, database: Path) -> None:
-    """Raise ConfigError if this store must not be opened with these settings. Nothing is written."""
+    """Check that the store may be opened with these settings. It only reads. Raises ConfigError."""
     check_folder_settings(settings)
     folder = check_store(settings, database)
     _check_same_layout(settings, database, folder)
@@ -51,7 +51,7 @@ def check_served_store(settings: Settings, database: Path) -> None:
 
 
 def check_folder_settings(settings: Settings) -> None:
-    """Raise ConfigError if no folder could be served with these settings, whatever the store."""
+    """Check the settings of a served folder that do not depend on the store. Raises ConfigError."""
     if (folder := configured_folder(settings)) is None:
         return
     if settings.metadata.engine != "sqlite":
@@ -81,7 +81,7 @@ def _check_only_bucket(settings: Settings, name: str) -> None:
 
 
 def _check_same_layout(settings: Settings, database: Path, folder: ServedFolder) -> None:
-    """Another layout would change each key and lose its tags, and policies would cover other files."""
+    """Refuse a different layout: keys would lose their tags, and policies would cover other files."""
     if (recorded := recorded_folder(database.parent)) is not None:
         earlier = recorded.as_bucket
     elif mark := first_bytes(folder.path / MARK / "store", 200).strip():  # the record was lost

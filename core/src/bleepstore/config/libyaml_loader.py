@@ -35,7 +35,7 @@ def composed(text: str) -> tuple[Any, Any]:
 
 
 class _FastLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-    """Raises YAMLError for a text that it must not read. The binding calls these methods for each node."""
+    """A loader that raises YAMLError for texts that libyaml must not read. Its methods run for each node."""
 
     _depth = 0
     _is_in_brackets = False

@@ -390,7 +390,10 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
 def _check_urls(
     settings: Settings, choices: Choices, where: Where, with_source: Callable[[str], str]
 ) -> Iterator[str]:
-    """Raises ConfigError for a wrong URL. A missing backend is a warning: the store works without it."""
+    """Check the storage URLs, and yield warnings. Raises ConfigError.
+
+    A missing backend is only a warning, because the store works without it.
+    """
     for section, name in choices.url_settings:
         if url := getattr(settings.sections.get(section), name, ""):
             try:
@@ -431,7 +434,7 @@ def _unused_backends(settings: Settings, written: Sequence[KeyPath], where: Wher
 def _check_complete(
     settings: Settings, tree: SettingsTree, raw: Mapping[KeyPath, RawValue], where: Where
 ) -> None:
-    """Raise ConfigError if a required setting is missing in a section that is used."""
+    """Check that each section in use has its required settings. Raises ConfigError."""
     selected = {
         ("storage", settings.storage.backend): ("storage", "backend"),
         ("metadata", settings.metadata.engine): ("metadata", "engine"),

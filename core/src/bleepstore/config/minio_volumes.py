@@ -23,7 +23,7 @@ MAX_FOLDERS = 200
 
 
 def first_bytes(path: Path, count: int) -> bytes:
-    """Empty unless it is a regular file that can be read. Opening a FIFO would block."""
+    """Read the start of a regular file. Anything else gives no bytes, because a FIFO would block."""
     if not os.path.isfile(path):  # noqa: PTH113 - Path.is_file raises PermissionError
         return b""
     with suppress(OSError), path.open("rb") as file:

@@ -37,10 +37,10 @@ SEARCH_TIMEOUT = 5.0
 def check_files(
     settings: Settings, backup_key: Path | None = None, with_source: Callable[[str], str] = str
 ) -> list[str]:
-    """Raises ConfigError with all files that exist and cannot be used. Returns warnings.
+    """Check the files that settings name, and return warnings.
 
-    A plugin may create its own files and folders, so its other settings cause only warnings.
-    ``with_source``: see :class:`Configuration`.
+    Raises ConfigError with all files that exist and cannot be used. A plugin may create its own files and
+    folders, so its other settings cause only warnings. ``with_source``: see :class:`Configuration`.
     """
     errors = list[str]()
     warnings = list[str]()
@@ -75,7 +75,7 @@ def check_files(
 
 
 def _unusable_certificate(settings: Settings) -> Iterator[str]:
-    """A warning, because CI may check a configuration with placeholders."""
+    """Describe an unusable certificate. It is only a warning, because CI may use placeholders."""
     certificate = settings.server.tls.certificate
     key = settings.server.tls.key
     if certificate is None or key is None or not (certificate.is_file() and key.is_file()):
@@ -91,7 +91,7 @@ def _unusable_certificate(settings: Settings) -> Iterator[str]:
 
 
 def check_folder(settings: Settings) -> list[str]:
-    """Raises ConfigError if ``storage.files.path`` cannot be served. Returns warnings."""
+    """Check that ``storage.files.path`` can be served, and return warnings. Raises ConfigError."""
     section = settings.sections.get(f"storage.{FILES}") if settings.storage.backend == FILES else None
     if section is None:
         return []

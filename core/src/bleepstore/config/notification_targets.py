@@ -82,7 +82,7 @@ def _target(
 
 
 def _check_arns(targets: Iterable[TargetSettings], place: Place) -> None:
-    """Raise ConfigError if an ARN names two targets."""
+    """Check that no ARN names two targets. Raises ConfigError."""
     owners: dict[str, str] = {}
     for target in targets:
         for arn in target.arns:

@@ -187,7 +187,10 @@ def _written_value(kind: Any) -> dict[str, Any]:
 
 
 def _yaml(shape: Any, at: str, sections: Mapping[str, type], lines: Callable[..., Iterator[str]]) -> str:
-    """``lines(PATH, NAME, TYPE, FIELD)`` returns the lines of a section or setting."""
+    """Write settings as YAML.
+
+    ``lines(PATH, NAME, TYPE, FIELD)`` returns the lines of a section or setting.
+    """
     text = ""
     for name, kind, item in _entries(shape, at, sections):
         path = f"{at}.{name}".lstrip(".")

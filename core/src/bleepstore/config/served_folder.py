@@ -55,7 +55,7 @@ class ServedFolder(NamedTuple):
 
 
 def configured_folder(settings: Settings) -> ServedFolder | None:
-    """``None`` with another backend."""
+    """The folder that the settings serve, or ``None`` if they select a different backend."""
     section = settings.sections.get(f"storage.{FILES}") if settings.storage.backend == FILES else None
     if section is None:
         return None
@@ -146,7 +146,7 @@ def _check_is_folder(path: Path) -> None:
 
 
 def _check_is_new(database: Path) -> None:
-    """The first scan would remove all objects of another kind of store from its metadata."""
+    """Refuse a different kind of store, because the first scan would remove all its objects' rows."""
     directory = database.parent
     if os.path.lexists(directory / OBJECTS / STORE_ID) or os.path.lexists(directory / STORE_ID):
         raise ConfigError(f"{directory}: holds a local store: to serve a folder, name a new data directory")
@@ -207,7 +207,7 @@ def path_below(path: Path, folder: Path) -> tuple[str, ...] | None:
 
 
 def check_outside(settings: Settings, destination: Path) -> None:
-    """Raise ConfigError if a command would write its output into the served folder."""
+    """Check that a command's output is outside the served folder. Raises ConfigError."""
     folder = configured_folder(settings)
     if folder is not None and path_below(destination, folder.path) is not None:
         raise ConfigError(f"{destination}: is inside the served folder {folder.path}: name a place outside")

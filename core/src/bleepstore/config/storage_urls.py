@@ -49,7 +49,7 @@ def _without(shape: Any, names: tuple[str, ...]) -> type:
     ]
 
     def reduce(section: Any) -> tuple[Any, ...]:
-        """Workers get their settings as a pickle, and cannot import this class by a name."""
+        # Workers get their settings as a pickle, and cannot import this class by a name.
         return _rebuilt, (shape, names, {one.name: getattr(section, one.name) for one in fields(section)})
 
     doc = "The settings of a storage backend, except those that its URL gives."

@@ -32,7 +32,7 @@ class SettingsTree:
         targets: Mapping[str, TargetSpec] | None = None,
         complete: bool = True,
     ) -> None:
-        """``sections``: dataclasses of plugins by dotted path.
+        """Combine the built-in settings with ``sections``, the dataclasses of plugins by dotted path.
 
         ``targets``: kinds of notification targets. Without ``complete``, unknown sections and targets that
         could belong to a plugin are ignored.

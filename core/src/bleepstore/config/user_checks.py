@@ -40,7 +40,7 @@ class _Invalid(ValueError):
 
 
 def check_users(settings: Settings, where: Callable[..., str]) -> None:
-    """Raises ConfigError for the first invalid entry. ``where``: the source and name of a setting."""
+    """Check users, groups and policies. ``where`` locates a setting. Raises ConfigError."""
     try:
         _check_names(settings)
         _check_keys(settings)
@@ -72,7 +72,10 @@ def policy_fault(document: str) -> str:
 
 
 def grants_of(holder: IamUserSettings | GroupSettings, policies: Collection[str]) -> Grants:
-    """``policies``: the names in the setting ``policies``. Raises ValueError for invalid rights."""
+    """Convert the settings ``rights`` and ``policy`` to policies. Raises ValueError.
+
+    ``policies`` has the names in the setting ``policies``.
+    """
     grants = Grants({INLINE_POLICY: holder.policy} if holder.policy else {}, [])
     for n, rights in enumerate(holder.rights):
         name, colon, target = rights.partition(":")
@@ -95,7 +98,7 @@ def grants_of(holder: IamUserSettings | GroupSettings, policies: Collection[str]
 
 
 def expiry_of(key: AccessKeySettings) -> int | None:
-    """Milliseconds since 1970. A time without a zone is in UTC. Raises ValueError."""
+    """The key's expiry in milliseconds since 1970. A time without a zone is in UTC. Raises ValueError."""
     if not key.expires:
         return None
     time = datetime.fromisoformat(key.expires)

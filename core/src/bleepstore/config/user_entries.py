@@ -89,7 +89,10 @@ def _user(value: Any, place: Place) -> IamUserSettings:
 
 
 def _short_user(text: str, place: Place) -> IamUserSettings:
-    """The rights are required, so that a secret key with a separator is an error and not another user."""
+    """Parse ``ACCESS_KEY:SECRET_KEY:RIGHTS``.
+
+    The last part is required, so that a secret key with a separator is an error and not another user.
+    """
     access_key, _, rest = text.strip().partition(":")
     secret_key, _, rest = rest.partition(":")
     rights = tuple(_without_space(part.strip()) for part in rest.split("+"))
@@ -180,7 +183,7 @@ def _right(value: Any, place: Place) -> str:
 
 
 def _without_space(right: str) -> str:
-    """``read-write:lake`` for ``read-write: lake``. The name of a bucket cannot begin with a space."""
+    """Read ``read-write: lake`` as ``read-write:lake``. A bucket name cannot begin with a space."""
     name, _, target = right.partition(":")
     return f"{name}:{target.lstrip()}" if name in RIGHTS and target.strip() else right
 

@@ -22,7 +22,7 @@ Where = Callable[..., str]
 
 
 def check_settings(settings: Settings, where: Where) -> None:
-    """Raise ConfigError for the first invalid setting."""
+    """Check the ranges and combinations of settings. Raises ConfigError for the first mistake."""
     for name, value, minimum, maximum in _numbers(settings):
         if not minimum <= value <= maximum:
             raise ConfigError(f"{where(*name.split('.'))}: expected {minimum} to {maximum}, found {value}")
@@ -102,7 +102,10 @@ def _check_for_tests(settings: Settings, where: Where) -> None:
 
 
 def check_leniency(settings: Settings, where: Where) -> None:
-    """Raise ConfigError unless a server may be lenient. Websites and all APIs listen on ``server.host``."""
+    """Check that a lenient server is for tests, and listens only on loopback. Raises ConfigError.
+
+    Websites and all APIs listen on ``server.host``.
+    """
     if not settings.server.for_tests:
         raise ConfigError(f"{where('server', 'lenient')}: only a server with --for-tests can be lenient")
     hosts = {("server", "host"): settings.server.host}
@@ -151,7 +154,7 @@ def _is_public_url(url: str, *, with_path: bool) -> bool:
 
 
 def _check_encryption(settings: Settings, where: Where) -> None:
-    """The key file is not checked: without it the server starts, and serves unencrypted objects."""
+    # The key file is not checked: without it the server starts, and serves unencrypted objects.
     encryption = settings.encryption
     if encryption.root_kms_key and encryption.kms == LOCAL:
         raise ConfigError(f"{where('encryption', 'root_kms_key')}: set encryption.kms too, such as transit")

@@ -94,7 +94,7 @@ def with_line(error: str, files: VariableFiles) -> str:
 
 
 def _mistakes_in(written: str, value: str) -> list[str]:
-    """``written``: the text after the equals sign."""
+    """Describe the likely mistakes in an assignment. ``written`` is the text after the equals sign."""
     if re.fullmatch(r"""(["'])(?:(?!\1).)*\1\s*#.*|#\s.*""", written):
         return [COMMENT_AT_END]
     mistakes = [text for _, text in key_mistakes(value, is_parsed=value != written and "${" not in value)]
@@ -117,7 +117,7 @@ def _read(variable: str, path: Path, comments: re.Pattern[str] | None = None) ->
 
 
 def minio_warnings(environ: Mapping[str, str], others: Iterable[str]) -> tuple[str, ...]:
-    """``others``, and the warnings of ``bleepstore server`` about the files that the variables name.
+    """Add to ``others`` the warnings of ``bleepstore server`` about the files that variables name.
 
     An error in such a file is a warning, because ``serve`` does not read it.
     """

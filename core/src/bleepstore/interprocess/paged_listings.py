@@ -24,7 +24,7 @@ class PagedListings:
         self._area = memory.area("paged listings")
 
     def note_page(self, bucket: int, after: str, last: str | None) -> None:
-        """``last``: the name after which the next page begins, if there is one."""
+        """Record that a page was listed. The next page begins after ``last``; ``None`` ends the listing."""
         start, end = (zlib.crc32(f"{bucket}/{name}".encode(errors="replace")) for name in (after, last))
         with self._area.locked():
             began = now = monotonic()

@@ -34,7 +34,10 @@ class SecretPort:
     """Listens until it is closed, and gives each proven connection a protocol."""
 
     def __init__(self, path: Path, protocol: Callable[[], asyncio.Protocol]) -> None:
-        """It replaces the file of a dead server. Raises OSError."""
+        """Listen, and write the port and the secret to ``path``. Raises OSError.
+
+        The file of a dead server is replaced.
+        """
         self._loop = asyncio.get_running_loop()
         self._protocol = protocol
         self._secret = os.urandom(2 * HALF)
@@ -104,7 +107,7 @@ def _read(path: Path) -> tuple[int, bytes]:
 
 
 async def _expect(connection: socket.socket, half: bytes) -> None:
-    """Raises OSError unless the other side sends these bytes in time. It reads no further ones."""
+    """Read exactly these bytes. Raises OSError if they differ or do not arrive in time."""
     received = b""
     loop = asyncio.get_running_loop()
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -98,7 +98,7 @@ class SharedMemory:
         return memory
 
     def area(self, name: str, size: int = PAGE, slots: int = 1) -> Area:
-        """``size`` is the bytes of each slot. All callers with the same name must ask for the same size."""
+        """Find or create an area with slots of ``size`` bytes. All its users must ask for the same size."""
         if name not in self._areas and not system.HAS_WORKERS:
             self._areas[name] = _OwnArea(self, 0, size, slots, mmap.mmap(-1, slots * size))
         elif name not in self._areas:

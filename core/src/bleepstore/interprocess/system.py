@@ -154,7 +154,7 @@ def start_time(pid: int) -> int:
 
 
 def _start_time_on_windows(pid: int) -> int:
-    """``os.kill(pid, 0)`` would send Ctrl-C."""
+    # ``os.kill(pid, 0)`` would send Ctrl-C on Windows.
     from ctypes import byref, c_uint64
 
     from bleepstore.storage._windows_calls import Handle, library
@@ -344,7 +344,7 @@ def why_not_private(path: Path, status: os.stat_result) -> str:
 
 
 def raise_open_files(wanted: int) -> int | None:
-    """Raise the soft limit of open files, up to the hard limit. Returns that, if there is one."""
+    """Increase the soft limit of open files, up to the hard limit. Returns the hard limit, if any."""
     if _IS_WINDOWS:
         return None
     import resource

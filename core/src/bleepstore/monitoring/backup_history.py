@@ -22,8 +22,12 @@ MIN_INTERVAL = 20 * HOUR
 """Backups that are closer together count as one, so a few manual attempts are not taken for a schedule."""
 SERIES = 8
 """Number of backups from which the schedule is learned."""
-MAX_PLACES, MAX_FAILED, MAX_ENDED = 20, 10, 10
-"""Number of places whose last backup, failure and end a node keeps."""
+MAX_PLACES = 20
+"""Number of places whose last backup a node remembers."""
+MAX_FAILED = 10
+"""Number of places whose last failure a node remembers."""
+MAX_ENDED = 10
+"""Number of places for which a node remembers that their backups have ended."""
 ROUNDING = 2000
 """Milliseconds by which a file system may round the time of a file."""
 
@@ -42,7 +46,7 @@ class BackupHistory:
     """The recorded runs of one store."""
 
     def __init__(self, runs: Iterable[BackupRun], scheduled: Collection[str] = ()) -> None:
-        """``scheduled``: the places for which a server has a schedule."""
+        """Sort the runs that count. ``scheduled`` has the places for which a server has a schedule."""
         known = (run for run in runs if not (is_ahead(run.began) or _was_stopped(run)))
         self.runs = sorted(known, key=lambda run: run.began)
         self.complete = [run for run in self.runs if run.outcome == "complete"]

@@ -17,7 +17,7 @@ class Target:
     """The schedules and the runs of all nodes for one URL."""
 
     def __init__(self, place: str, nodes: Sequence[NodeStatus], runs: Sequence[BackupRun]) -> None:
-        """``runs``: those that count, oldest first."""
+        """Summarize the state of one target from the runs that count, which come oldest first."""
         self.place = place
         self._nodes = nodes
         self._schedules = {node.node: one for node in nodes if (one := _schedule_for(place, node))}
@@ -48,7 +48,7 @@ class Target:
         return next((node.node for node in self._nodes if run in node.backups), min(self._schedules))
 
     def failure(self, first: BackupRun, last: BackupRun) -> Problem:
-        """``first`` and ``last`` bound the runs that have failed since the last complete one."""
+        """Describe the runs from ``first`` to ``last``, which have failed since the last complete one."""
         state = "This server has made no backup there yet."
         if self.saved is not None:
             state = f"The newest backup there is of {format_time(self.saved.newest)}."

@@ -57,7 +57,10 @@ class ClockRecord(NamedTuple):
 
 
 class ClockGuard:
-    """It is in ``Services.shared``, except in a server for tests and in a trial."""
+    """Pauses expiry after the clock has jumped.
+
+    It is in ``Services.shared``, except in a server for tests and in a test restore.
+    """
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -114,7 +117,7 @@ class ClockGuard:
         return record
 
     async def _write_first(self, assumed: ClockRecord, new: ClockRecord, now: int) -> None:
-        """A jump needs a record even in a new store, because the next writes have the wrong time."""
+        # A jump needs a record even in a new store, because the next writes have the wrong time.
         metadata = self._services.metadata
         listing = await metadata.all_buckets(after="", limit=1)
         buckets = [entry for entry in listing.entries if isinstance(entry, BucketRecord)]
@@ -153,7 +156,7 @@ class ClockGuard:
         await self._services.metadata.apply(command)
 
     async def problems(self, services: Services) -> Sequence[Problem]:
-        """Only the node that deletes expired data reports the pause, because its clock decides."""
+        """Report a pause, but only on the node that deletes expired data, because its clock decides."""
         if not services.metadata.runs_store_tasks:
             return ()
         try:
@@ -165,7 +168,7 @@ class ClockGuard:
 
 
 def guard_clock(services: Services) -> None:
-    """Call it before the server writes anything, because its writes may have a wrong time."""
+    """Install the guard. Call this before the server's first write, which may have a wrong time."""
     if services.metadata.iam_seq is not None and not (
         services.settings.server.for_tests or services.is_trial
     ):
@@ -173,7 +176,7 @@ def guard_clock(services: Services) -> None:
 
 
 async def record_jump(services: Services) -> None:
-    """Call it before a command writes objects. Without a record, their dates would hide a jump."""
+    """Record a clock jump before a command writes objects, because their dates would hide it."""
     guard_clock(services)
     guard = services.shared.pop(ClockGuard, None)
     with contextlib.suppress(MetadataFull, MetadataUnavailable, Refused):  # the command meets the same fault

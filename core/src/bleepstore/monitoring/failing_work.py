@@ -28,14 +28,18 @@ from bleepstore.storage import Unavailable
 GRACE_PERIOD = 40.0
 """Seconds for which work must fail before it is a problem."""
 MIN_HOLD, MAX_HOLD = 15.0, 120.0
-"""Bounds of the seconds for which a restarted task must run to count as mended."""
+"""Bounds of the seconds for which a restarted task must run to count as recovered."""
 MIN_CRASHES = 3
 """A task is a problem only after this many failures in a row."""
 UNCONFIRMED = 600.0
 """Seconds after which a problem of the previous process ends, if its work has reported nothing."""
 SAVE_INTERVAL = 1.0
-MAX_ACCOUNTS, MAX_EXAMPLES, MAX_TEXT = 10, 3, 400
-"""Maximum accounts with their own problem of one kind, cases in a problem, and characters of a case."""
+MAX_ACCOUNTS = 10
+"""Maximum number of accounts with their own problem of one kind."""
+MAX_EXAMPLES = 3
+"""Maximum number of cases in a problem."""
+MAX_TEXT = 400
+"""Maximum characters of a case."""
 DOCUMENT = "problems/failing"
 
 
@@ -46,7 +50,7 @@ class _Failure:
         self.shown_at = inf
         self.ends_at = inf
         self.holds: float | None = None
-        """A task counts as mended this many seconds after its last failure."""
+        """A task counts as recovered this many seconds after its last failure."""
         self.crashes = 0
 
 
@@ -68,7 +72,7 @@ class FailingWork:
         return work
 
     def failed(self, problem: Problem, *, at_once: bool = False, is_of_store: bool = True) -> None:
-        """Report a failure that lasts until :meth:`mended`. ``at_once``: a retry would not help."""
+        """Report a failure that lasts until :meth:`recovered`. ``at_once``: a retry would not help."""
         failure = self._update(problem, is_of_store=is_of_store)
         remaining = 0 if at_once else GRACE_PERIOD - self._seconds_since(failure)
         failure.shown_at, failure.ends_at = min(failure.shown_at, monotonic() + remaining), inf
@@ -76,7 +80,7 @@ class FailingWork:
     def crashed(self, problem: Problem, *, ran: float, delay: float, is_of_store: bool) -> None:
         """Report that a task has raised an error after ``ran`` seconds, and starts again after ``delay``.
 
-        A task reports no success. It is mended when it has run for clearly longer than the last time.
+        A task reports no success. It has recovered when it has run for clearly longer than the last time.
         """
         failure = self._update(problem, is_of_store=is_of_store)
         failure.holds = delay + min(max(MIN_HOLD, 2 * ran), MAX_HOLD)
@@ -84,7 +88,7 @@ class FailingWork:
         if failure.crashes >= MIN_CRASHES and self._seconds_since(failure) >= GRACE_PERIOD:
             failure.shown_at = 0.0
 
-    def mended(self, kind: str, subject: str) -> None:
+    def recovered(self, kind: str, subject: str) -> None:
         self._failures.pop((kind, subject), None)
 
     async def keep_only(self, kind: str, subjects: Collection[str]) -> None:
@@ -161,7 +165,8 @@ class FailingWork:
             known = {name: value for name, value in entry["problem"].items() if name in Problem.__slots__}
             failure = _Failure(problem := Problem(**known), is_of_store=True)
             failure.holds = entry["holds"]
-            failure.shown_at, failure.ends_at = 0.0, monotonic() + (failure.holds or UNCONFIRMED)
+            failure.shown_at = 0.0
+            failure.ends_at = monotonic() + (failure.holds or UNCONFIRMED)
             self._failures[problem.kind, problem.subject] = failure
             ids.add(problem.id)
         self._stored = frozenset(ids)
@@ -184,7 +189,7 @@ class FailingWork:
 def report_crash(
     services: Services, task: str, error: Exception, *, ran: float, delay: float, per: str
 ) -> None:
-    """See :meth:`FailingWork.crashed`. ``per`` is the field of the ``BackgroundTask``."""
+    """Report a crashed task with :meth:`FailingWork.crashed`. ``per`` is from its ``BackgroundTask``."""
     if is_outage(services, error):
         return
     cause: BaseException = error

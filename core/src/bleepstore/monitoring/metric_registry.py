@@ -14,7 +14,7 @@ DAMAGED_READS = SharedCounter(name="bleepstore_damaged_reads", help="Reads that 
 
 
 class MetricRegistry(NamedTuple):
-    """It is in ``Services.shared``. The function calls the hooks once, at its first call."""
+    """The sources of metrics, in ``Services.shared``. The first call of ``sources`` runs the hooks."""
 
     sources: Callable[[], Sequence[tuple[str, MetricSource]]]
     """Each has the name of its plugin. The built-in sources come first."""

@@ -69,7 +69,10 @@ class PrintedCommands:
     def of(
         cls, settings: Settings, runs: Iterable[BackupRun] = (), url: str = "", key_file: Path | None = None
     ) -> PrintedCommands:
-        """``runs``: the recorded backups of this node. ``url`` and ``key_file`` are from the command line."""
+        """Find the arguments that commands for this store need.
+
+        ``runs``: the recorded backups of this node. ``url`` and ``key_file`` are from the command line.
+        """
         file = settings.server.configuration_file
         sources = (settings.sources[name] for name in _ADDRESS if name in settings.sources)
         is_in_file = all(source != "command line" and source not in os.environ for source in sources)

@@ -52,7 +52,7 @@ log = logging.getLogger("bleepstore.problems")
 
 
 class AlertUrls(tuple[str, ...]):
-    """In ``Services.shared`` if the server sends alerts: the names of the settings that have a URL."""
+    """The names of the alert settings that have a URL. It is in ``Services.shared`` if there are any."""
 
 
 class ProblemMonitor:
@@ -348,7 +348,7 @@ def _backup_runs(services: Services) -> Sequence[BackupRun]:
 
 
 def _gateway_backup(services: Services) -> float | None:
-    """A cloud does not have the time of the last backup, so it is next to the database."""
+    # A cloud does not have the time of the last backup, so it is next to the database.
     try:
         return None if services.directory is None else (services.directory / BACKED_UP).stat().st_mtime
     except OSError:

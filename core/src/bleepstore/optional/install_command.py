@@ -110,7 +110,7 @@ def _has_source(origin: dict[str, Any]) -> bool:
 
 
 def _exists(origin: dict[str, Any]) -> bool:
-    """``False`` for a local folder or wheel that was removed."""
+    """Whether the origin is remote, or a local folder or wheel that still exists."""
     url = urlsplit(origin.get("url", ""))
     return url.scheme != "file" or os.access(unquote(url.path), os.F_OK)
 

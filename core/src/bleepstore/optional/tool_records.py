@@ -97,7 +97,7 @@ def _read_uv(text: str) -> ToolRecord:
 
 
 def _uv_index_options(recorded: dict[str, Any]) -> list[str]:
-    """Without them, uv would look for a private package on the public index."""
+    """The recorded index options. Without them, uv would look for a private package on the public index."""
     options = []
     for index in recorded.get("index", ()):
         option = "--default-index" if index.get("default") else "--index"

@@ -55,7 +55,6 @@ def plain(value: Any) -> Any:
 
 
 def _check_quota(limited: UserSettings | BucketSettings) -> None:
-    """Raises ValueError for a negative quota."""
     if min(limited.quota or 0, limited.max_objects or 0) < 0:
         raise ValueError("quota and max_objects must not be negative")
 
@@ -77,7 +76,7 @@ class UserSettings(HashableValue):
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Check the quota. Raises ValueError."""
         _check_quota(self)
 
 
@@ -253,7 +252,7 @@ class EventSettings(HashableValue):
     )
 
     def __init__(self, *, keep_days: int = 7, backlog: int = 1_000_000, most: int = -1) -> None:
-        """``most``: the old name of ``backlog``."""
+        """Accept ``most`` as the old name of ``backlog``."""
         self.keep_days = keep_days
         self.backlog = backlog if most < 0 else most
 
@@ -332,7 +331,7 @@ class BucketSettings(HashableValue):
     """A valid bucket policy as JSON, which the bucket gets only if this start creates it. Since API 2.6."""
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Check the values. Raises ValueError."""
         days, rest = divmod(self.keep_deleted or DAY, DAY)
         if self.keep_deleted == 0 or rest or days > 36_500:
             raise ValueError(f"keep_deleted: expected 1d to 36500d, found {self.keep_deleted}")
@@ -384,7 +383,7 @@ class IamUserSettings(HashableValue):
 
     @property
     def user_name(self) -> str:
-        """``name``, or else the access key."""
+        """The user's ``name``, or else its access key."""
         return self.name or self.access_key
 
     @property

@@ -211,7 +211,7 @@ async def deliver_events(services: Services, sink: EventSink) -> int:
     events = await services.metadata.events(sink.name, BATCH)
     failing = FailingWork.of(services)
     if not events:
-        failing.mended(SINK_FAILING, sink.name)
+        failing.recovered(SINK_FAILING, sink.name)
         return 0
 
     def report(error: Exception) -> None:
@@ -227,7 +227,7 @@ async def deliver_events(services: Services, sink: EventSink) -> int:
         return 0
     finally:
         hanging.cancel()
-    failing.mended(SINK_FAILING, sink.name)
+    failing.recovered(SINK_FAILING, sink.name)
     command = MoveCursor(**services.stamp(), sink=sink.name, seq=events[-1].seq)
     await _apply_with_room(services, command)
     return len(events)

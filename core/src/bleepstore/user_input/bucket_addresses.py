@@ -28,7 +28,7 @@ class Address(NamedTuple):
         return f"arn:aws:s3:::{self.bucket}"
 
     def of_object(self) -> Address:
-        """Raises CommandFailed if the address has no key."""
+        """Return this address if it has a key. Raises CommandFailed otherwise."""
         if not self.key:
             raise CommandFailed(f"{self}: expected s3://BUCKET/KEY")
         return self
@@ -41,7 +41,7 @@ class Address(NamedTuple):
 
 
 def split_address(text: str) -> Address:
-    """It checks nothing, so the bucket can be empty."""
+    """Split an address into bucket and key without any check, so the bucket can be empty."""
     bucket, _, key = text.removeprefix(SCHEME).partition("/")
     return Address(bucket, key)
 

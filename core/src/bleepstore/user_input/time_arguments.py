@@ -76,7 +76,7 @@ def read_moment(text: str, direction: int, now: datetime) -> datetime:
 
 
 def utc_moment(text: str, direction: int) -> datetime:
-    """:func:`read_moment` for the type of an argument. Raises ArgumentTypeError."""
+    """Parse an argument with :func:`read_moment`. Raises ArgumentTypeError."""
     try:
         return read_moment(text, direction, datetime.now(UTC)).astimezone(UTC)
     except (ValueError, OverflowError):

@@ -154,7 +154,7 @@ class Sender:
         (name, consequence) = FAILURES[kind]
         if fault is None:
             self._failing.discard(kind)
-            work.mended(kind, "")
+            work.recovered(kind, "")
             return
         if kind not in self._failing:
             log.warning("alerts.%s fails, and is tried again: %s", name, one_line(fault.reason))

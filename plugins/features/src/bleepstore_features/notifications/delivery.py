@@ -177,7 +177,9 @@ class Delivery:
         if events:
             self._read = events[-1].seq
         elif all(queue.position is None for queue in self._queues.values()):
-            self._failing.mended(TARGET_FAILING, self._settings.name)  # no message would show that it works
+            self._failing.recovered(
+                TARGET_FAILING, self._settings.name
+            )  # no message would show that it works
         with suppress(MetadataFull):  # the delivery continues, and a later round stores the progress
             await self._store_progress()
         self._show()
@@ -303,7 +305,7 @@ class Delivery:
         try:
             await self._send(self._accepted)
             self._successes += 1
-            self._failing.mended(TARGET_FAILING, self._settings.name)
+            self._failing.recovered(TARGET_FAILING, self._settings.name)
         except Exception as error:
             self._failing.failed(target_failing(self._settings.name, reason(error, self._settings)))
             log.debug("notification target %s does not accept other messages either", self._settings.name)
@@ -316,7 +318,7 @@ class Delivery:
         now = self._services.clock()
         state.answer = answer
         state.answered = now
-        self._failing.mended(TARGET_FAILING, self._settings.name)
+        self._failing.recovered(TARGET_FAILING, self._settings.name)
         if state.failing_since is not None:
             seconds = (now - state.failing_since) // 1000
             log.warning("notification target %s works again after %d s", self._settings.name, seconds)
