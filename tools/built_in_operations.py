@@ -15,8 +15,7 @@ from bleepstore.admin_calls import CallSpec
 from bleepstore.exchange import Operation
 from bleepstore.optional.parts import PARTS
 from bleepstore.s3 import table
-from bleepstore.s3.lazy_handler import LazyHandler
-from bleepstore.s3.router import OperationTable
+from bleepstore.s3.router import LazyHandler, OperationTable
 from bleepstore.xml import shapes
 from bleepstore_admin.plugin import plugin as admin_plugin
 from bleepstore_backend_local.plugin import plugin as local_plugin

@@ -3,7 +3,7 @@
 import inspect
 
 import pytest
-from bleepstore.s3.lazy_handler import LazyHandler
+from bleepstore.s3.router import LazyHandler
 from bleepstore.s3.table import ROWS
 
 

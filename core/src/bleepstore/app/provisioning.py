@@ -17,7 +17,6 @@ from typing import Any
 from bleepstore import xml
 from bleepstore._time_units import DAY
 from bleepstore.admin.minio_paths import name_refusal
-from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
 from bleepstore.auth.policy_terms import ARN
@@ -27,7 +26,7 @@ from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataFull
+from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.objects.store import ObjectStore
@@ -35,6 +34,7 @@ from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Settings
 from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.upkeep.missing_buckets import find_bucket
+from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.xml import shapes
 
 APPLIED = "configuration"
@@ -81,7 +81,7 @@ def check_buckets(settings: Settings, objects: ObjectStore) -> None:
 async def provision(services: Services) -> None:
     """Create missing buckets, and apply the settings that have changed."""
     await _warn_of_owners(services)
-    await bind_stored_policies(services)
+    await _bind_stored_policies(services)
     for configured in configured_buckets(services.settings):
         named = NamedBucket.parse(configured.name)
         documents = {POLICY: configured.initial_policy.encode()} if configured.initial_policy else None
@@ -247,3 +247,46 @@ def _cors(configured: BucketSettings) -> bytes | None:
         max_age_seconds=3600,
     )
     return xml.write(shapes.CORSConfiguration(cors_rules=(rule,)))
+
+
+# --- bucket policies of older releases ----------------------------------------------------------------
+
+
+async def _bind_stored_policies(services: Services) -> None:
+    """Bind each policy that identifies users only by their ARNs to the users that exist now.
+
+    Otherwise a new user with the name of a deleted one would get the access of the deleted user.
+    """
+    if services.metadata.iam_seq is None:
+        return  # this engine has no users
+    with suppress(MetadataUnavailable):  # some engines cannot list all buckets
+        async for bucket in all_buckets(services):
+            if POLICY in bucket.documents:
+                with suppress(MetadataDamaged):  # such a policy allows nothing
+                    await _bind_policy(services, bucket)
+
+
+async def _bind_policy(services: Services, bucket: BucketRecord) -> None:
+    from bleepstore.auth.policies.policy_users import Binding, bind, binding_of, find_users, may_name_users
+
+    document = await services.metadata.bucket_document(bucket.id, POLICY)
+    if document is None or not may_name_users(document):
+        return
+    if await binding_of(services.metadata, bucket, document) is not None:
+        return
+    from bleepstore.auth.policies.bucket_policy import compile_policy
+
+    try:
+        arns = compile_policy(document, bucket.name, services.accounts, dialect=services.dialect).user_arns
+    except S3Error:
+        return  # an invalid policy: every request for the bucket is refused
+    users = await find_users(services, arns)
+    with suppress(Refused):  # the bucket was deleted
+        await bind(services, bucket, document, Binding(users=users, older=True), services.clock())
+    if missing := arns - users.keys():
+        log.warning(
+            "bucket %s: its policy names the user %a, who does not exist. Put the policy again after you "
+            "create a user of this name",
+            bucket.name,
+            min(missing)[:256],
+        )

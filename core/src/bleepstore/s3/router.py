@@ -8,11 +8,12 @@ answers 501, so that a request for an unimplemented sub-resource never lists or 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping
+from operator import attrgetter
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.exchange import Handler, Load, Operation
-from bleepstore.s3.lazy_handler import LazyHandler
+from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
+from bleepstore.monitoring.replaced_code import import_at_first_use
 
 SERVICE = Scope.SERVICE
 BUCKET = Scope.BUCKET
@@ -23,6 +24,26 @@ READ_ACP = AclRight.READ_ACP
 WRITE_ACP = AclRight.WRITE_ACP
 OWNER = AclRight.OWNER
 SIGNED = AclRight.SIGNED
+
+
+class LazyHandler:
+    """A handler whose module is imported by its first request. Most servers use only a few operations."""
+
+    __slots__ = ("_function", "_handler", "module")
+
+    def __init__(self, name: str) -> None:
+        """Refer to ``MODULE.FUNCTION`` or ``MODULE:OBJECT.METHOD``, below ``bleepstore.s3``."""
+        separator = ":" if ":" in name else "."
+        self.module, _, self._function = f"bleepstore.s3.{name}".rpartition(separator)
+        self._handler: Handler | None = None
+
+    def __call__(self, x: Exchange) -> Awaitable[Reply]:
+        return (self._handler or self.load())(x)
+
+    def load(self) -> Handler:
+        handler: Handler = attrgetter(self._function)(import_at_first_use(self.module))
+        self._handler = handler
+        return handler
 
 
 def row(

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import socket
 import sys
@@ -26,7 +27,6 @@ from bleepstore.app.discovery import Plugins
 from bleepstore.config.data_directory import store_folders
 from bleepstore.interprocess import shared_memory, system
 from bleepstore.server.autoscaler import Autoscaler
-from bleepstore.server.open_files import raise_limit
 from bleepstore.server.reaper import has_foreign_children, serve_in_child
 from bleepstore.server.sighup import HangUp
 from bleepstore.server.worker_limits import MAX_PROCESSES, SERVER_EXIT_TIMEOUT
@@ -37,6 +37,12 @@ from bleepstore.storage.processor_count import processors
 
 if TYPE_CHECKING:
     from bleepstore.server.http_server import HttpServer
+
+
+_OTHER_OPEN_FILES = 512
+"""Open files that are not connections of clients: databases, locks, connections to clouds."""
+
+log = logging.getLogger("bleepstore.server")
 
 
 def run(
@@ -52,7 +58,7 @@ def run(
     ``ready`` is called when all processes answer requests. ``read_settings`` reads the configuration again,
     to report changes. ``console``: listening sockets of the console.
     """
-    raise_limit(settings.server.limits.connections)
+    _raise_open_file_limit(settings.server.limits.connections)
     hang_up = HangUp(settings, read_settings)
     with contextlib.ExitStack() as stack:
         stack.callback(_flush_streams)
@@ -132,3 +138,17 @@ def _flush_streams() -> None:
             stream.flush()
         except OSError:
             os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
+
+
+def _raise_open_file_limit(connections: int) -> None:
+    """Raise the soft limit as needed, up to the hard limit. Log a warning if that is too low."""
+    # A connection needs one file, and a request that reads or writes an object needs another.
+    hard = system.raise_open_files(2 * connections + _OTHER_OPEN_FILES)
+    if hard is not None and hard < connections + _OTHER_OPEN_FILES:
+        log.warning(
+            "server.limits.connections: %d connections need %d open files, and the system allows %d: "
+            "raise the hard limit (ulimit -Hn, LimitNOFILE=, --ulimit nofile=) or lower the setting",
+            connections,
+            connections + _OTHER_OPEN_FILES,
+            hard,
+        )

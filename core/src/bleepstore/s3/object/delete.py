@@ -20,7 +20,8 @@ from typing import TypeVar
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.conditions import write_condition
+from bleepstore.http.conditions import etags, write_condition
+from bleepstore.http.dates import parse_http_date, parse_iso_time
 from bleepstore.http.object_headers import reject_mfa
 from bleepstore.metadata import Deleted, MetadataDamaged, Reason, Refused
 from bleepstore.metadata.commands import Condition, DeleteObject
@@ -33,7 +34,6 @@ from bleepstore.s3.error_replies import FAULTS, OUTAGES, s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, wants_bypass
 from bleepstore.s3.minio_calls import follows_minio
-from bleepstore.s3.object.delete_conditions import entry_conditions, has_size_or_date
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
@@ -46,6 +46,8 @@ log = logging.getLogger("bleepstore.s3")
 T = TypeVar("T")
 
 MAX_KEYS = 1000
+MAX_SIZE = 2**63 - 1
+"""The type of ``Size`` is a signed integer of 64 bits."""
 GROUP_SIZE = 50
 """Number of keys that are deleted together."""
 UNSUPPORTED_CONDITIONS = ("x-amz-if-match-size", "x-amz-if-match-last-modified-time")
@@ -168,11 +170,11 @@ async def _authorize(x: Exchange, entry: ObjectIdentifier) -> None:
 async def _delete_entry(x: Exchange, entry: ObjectIdentifier) -> DeletedObject:
     """``version_id`` is the requested version. For a new delete marker only the other two fields are set."""
     try:
-        condition, match = await entry_conditions(x, entry)
+        condition, match = await _entry_conditions(x, entry)
         deleted = await _delete(x, entry.key or "", entry.version_id, condition, match=match)
     except Refused as refused:
         # An absent key counts as deleted, so that a retry succeeds. With only an ETag, AWS reports an error.
-        if refused.reason is not Reason.NO_SUCH_KEY or not has_size_or_date(entry):
+        if refused.reason is not Reason.NO_SUCH_KEY or not _has_size_or_date(entry):
             raise
         deleted = Deleted(was_there=False)
     return DeletedObject(
@@ -219,3 +221,63 @@ def _deletion_id(x: Exchange) -> str:
 
 def _failed(entry: ObjectIdentifier, error: S3Error) -> Error:
     return Error(key=entry.key, version_id=entry.version_id, code=error.code, message=error.message)
+
+
+# --- the conditions of an entry -----------------------------------------------------------------------
+
+
+def _has_size_or_date(entry: ObjectIdentifier) -> bool:
+    return entry.size is not None or entry.last_modified_time is not None
+
+
+async def _entry_conditions(x: Exchange, entry: ObjectIdentifier) -> tuple[Condition, dict[str, int]]:
+    """Convert an entry's ``ETag``, ``Size`` and ``LastModifiedTime`` to ``condition`` and ``match``.
+
+    AWS has the last two only for directory buckets. But programs pass the entries of a listing to
+    DeleteObjects, and some SDKs then send each field that they know. Raises S3Error, Refused.
+    Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_ObjectIdentifier.html
+    """
+    match = {}
+    if entry.size is not None:
+        if not 0 <= entry.size <= MAX_SIZE:
+            raise S3Error("InvalidArgument", f"Size must be between 0 and {MAX_SIZE}.")
+        match["size"] = entry.size
+    if entry.last_modified_time is not None:
+        match["modified"] = _seconds(entry.last_modified_time)
+    if entry.e_tag is None:
+        return Condition(), match
+
+    tags = etags(entry.e_tag)
+    is_listed_version = _has_size_or_date(entry) and entry.version_id is not None
+    if is_listed_version and x.services.objects.keeps_versions:
+        # The command would compare the ETag with the latest version, so it is compared here. The sequence
+        # number protects a version "null" that is replaced before the command is applied.
+        match["seq"] = await _seq_of_version(x, entry, tags)
+        return Condition(), match
+    return Condition(if_match=tags), match
+
+
+def _seconds(date: str) -> int:
+    milliseconds = parse_http_date(date)
+    if milliseconds is None:
+        milliseconds = parse_iso_time(date)
+    if milliseconds is None:
+        message = "LastModifiedTime must be a date such as Fri, 02 Jan 2026 03:04:05 GMT."
+        raise S3Error("InvalidArgument", message)
+    return milliseconds // 1000
+
+
+async def _seq_of_version(x: Exchange, entry: ObjectIdentifier, tags: tuple[str, ...]) -> int:
+    """Raises Refused if the entry's version does not exist, or has none of these ETags."""
+    metadata = x.services.metadata
+    bucket = x.loaded_bucket
+    key = entry.key or ""
+    # A node of a cluster must not report a version as deleted because it has not received it yet.
+    await metadata.current()
+    _, record = await metadata.object(bucket.name, key, entry.version_id)
+    if record is None:
+        marker = await metadata.delete_marker(bucket.id, key, entry.version_id)
+        raise Refused(Reason.NO_SUCH_KEY if marker is None else Reason.IF_MATCH)
+    if record.etag not in tags and "*" not in tags:
+        raise Refused(Reason.IF_MATCH)
+    return record.seq

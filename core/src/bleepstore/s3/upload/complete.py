@@ -7,10 +7,12 @@ checked again. A repeated request gets the same reply as the first.
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import itertools
 import logging
 from collections.abc import Sequence
+from contextlib import aclosing
 from urllib.parse import quote
 
 from bleepstore import xml
@@ -21,8 +23,18 @@ from bleepstore.http.headers import content_length
 from bleepstore.metadata import Checksum, Committed, PartRecord, Reason, Refused, UploadRecord
 from bleepstore.metadata._renumbered_uploads import note_renumbering, withdraw_note
 from bleepstore.metadata.commands import CompleteUpload
-from bleepstore.objects.blob_checks import PartLost
-from bleepstore.objects.checksums import ALGORITHMS, COMPOSITE, FULL_OBJECT, combine_in_turns, composite
+from bleepstore.metadata.encryption import SSE_C
+from bleepstore.objects.blob_checks import PartLost, reading_part
+from bleepstore.objects.checksums import (
+    ALGORITHMS,
+    COMPOSITE,
+    FULL_OBJECT,
+    Checksummer,
+    checksummer,
+    combine_in_turns,
+    composite,
+    parse_value,
+)
 from bleepstore.objects.store import DEFAULT_ALGORITHM
 from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.content_range import MIN_PART_BYTES
@@ -32,8 +44,8 @@ from bleepstore.s3.error_replies import s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.replica_headers import requested_replica
+from bleepstore.s3.replica_protocol import REPLICA
 from bleepstore.s3.slow_reply import keep_alive_until
-from bleepstore.s3.upload.late_checksums import verify_late_checksums
 from bleepstore.s3.upload.part import MAX_PARTS
 from bleepstore.s3.version_headers import written_version
 from bleepstore.storage import BlobMissing, Unavailable
@@ -222,7 +234,7 @@ async def _checksum(x: Exchange, upload: UploadRecord, parts: Sequence[PartRecor
     # Some clients (minio-go) omit the number of parts after a COMPOSITE checksum.
     if declared is not None and declared not in (value, value.partition("-")[0]):
         raise S3Error("BadDigest", f"The {algorithm} you specified did not match the calculated checksum.")
-    await verify_late_checksums(x, upload, parts)
+    await _verify_late_checksums(x, upload, parts)
     return Checksum(algorithm=algorithm, value=value, type=kind)
 
 
@@ -254,3 +266,74 @@ async def _reply(x: Exchange, upload: UploadRecord, committed: Committed) -> Rep
     )
     reply.headers |= await written_version(x, committed, upload.properties.tags)
     return reply
+
+
+# --- checksums that the upload did not announce -------------------------------------------------------
+
+
+async def _verify_late_checksums(x: Exchange, upload: UploadRecord, parts: Sequence[PartRecord]) -> None:
+    """Verify each checksum of the object whose algorithm CreateMultipartUpload did not announce.
+
+    The parts have no checksums in that algorithm, so they are read again. The object keeps its CRC64NVME.
+    Raises S3Error BadDigest, NotImplemented if the parts cannot be read, and StorageFault.
+    """
+    if REPLICA in x.headers:
+        return  # the server of a replica may send the checksum that its own copy has
+    stored_algorithm = upload.algorithm or DEFAULT_ALGORITHM
+    for algorithm in ALGORITHMS.values():
+        if algorithm.name != stored_algorithm and algorithm.header in x.headers:
+            await _verify_late_checksum(x, upload, parts, algorithm.name)
+
+
+async def _verify_late_checksum(
+    x: Exchange, upload: UploadRecord, parts: Sequence[PartRecord], algorithm: str
+) -> None:
+    if upload.algorithm is not None:
+        raise _unverifiable(algorithm, f"the upload has the algorithm {upload.algorithm}")
+    encryption = upload.properties.attributes.encryption
+    if encryption is not None and encryption.algorithm == SSE_C:
+        raise _unverifiable(algorithm, "the parts are encrypted with a customer-provided key")
+
+    declared = x.headers[ALGORITHMS[algorithm].header]
+    digest, _, part_count = declared.partition("-")
+    parse_value(algorithm, digest)  # refuse an invalid value before the parts are read
+    try:
+        if part_count:
+            values = [await _compute_checksum(x, upload, [part], algorithm) for part in parts]
+            computed = composite(algorithm, values)
+        else:
+            computed = await _compute_checksum(x, upload, parts, algorithm)
+    except NotImplementedError:
+        raise _unverifiable(algorithm, "this server cannot read the parts of an unfinished upload") from None
+    if declared != computed:
+        raise S3Error("BadDigest", f"The {algorithm} you specified did not match the calculated checksum.")
+
+
+async def _compute_checksum(
+    x: Exchange, upload: UploadRecord, parts: Sequence[PartRecord], algorithm: str
+) -> str:
+    checksum = checksummer(algorithm)
+    for part in parts:
+        with reading_part(part.number):
+            await _add_part(x, upload, part, checksum)
+    return checksum.base64()
+
+
+async def _add_part(x: Exchange, upload: UploadRecord, part: PartRecord, checksum: Checksummer) -> None:
+    stored = await x.services.metadata.part_segments(upload.segments, part.number)
+    if stored is None or stored[0].etag != part.etag:
+        raise Refused(Reason.UPLOAD_CHANGED)
+    body = await x.services.objects.open_part(upload, *stored, 0, part.size)
+    if isinstance(body, bytes):
+        checksum.update(body)
+        return
+    async with aclosing(body):
+        async for piece in body:
+            # Cached data never waits for the disk, so without a thread no other request would run.
+            await asyncio.to_thread(checksum.update, piece)
+
+
+def _unverifiable(algorithm: str, cause: str) -> S3Error:
+    header = ALGORITHMS[algorithm].header
+    message = f"{header} cannot be verified, because {cause}. Name {algorithm} in CreateMultipartUpload."
+    return S3Error("NotImplemented", message, Header=header)
