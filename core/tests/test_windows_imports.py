@@ -36,7 +36,7 @@ LINUX_OR_MACOS = {
     "bleepstore/sqlite/scan.py",
     "bleepstore_backend_files/cached_files.py",
     "bleepstore_backend_files/exclusive_rename.py",
-    "bleepstore_backend_files/rights.py",
+    "bleepstore_backend_files/permissions.py",
     "bleepstore_backend_local/blobs/file_removal.py",
     "bleepstore_backend_local/blobs/label_attribute.py",
     "bleepstore_backend_local/blobs/system_calls.py",

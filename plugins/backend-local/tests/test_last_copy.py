@@ -238,7 +238,7 @@ async def test_earlier_copy_with_the_same_damage_as_its_source_is_used(store):
 async def test_move_off_an_active_disk_does_not_take_the_source_for_a_copy(store, storage):
     store.source.rename(store.copy)
     store.set_states("active", "active")
-    route = Route(storage.disk_set(), "first", is_relief=True)
+    route = Route(storage.disk_set(), "first", is_for_database=True)
     with mover_lock(store.root):
         await FileMove(route, [store.blob.name], unpaced(), lambda _: None).run()
     assert store.files() == [store.source]

@@ -282,7 +282,7 @@ async def test_damaged_copy_does_not_hide_a_good_one(storage, second, third, rea
 
 async def test_file_on_further_disk_needs_no_thread_for_root_dir(second, read, monkeypatch):
     blob = await put_on(second)
-    monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
+    monkeypatch.setattr("bleepstore_backend_local.backend.SLOW_OPEN", 60)
     monkeypatch.setattr(LocalReader, "open_cached", lambda path, *_: os.open(path, os.O_RDONLY))
     monkeypatch.delattr(BlobFolder, "open_file")
     assert await read(blob) == DATA
@@ -298,7 +298,7 @@ def asked(monkeypatch):
         return real(disk, *args, **kwargs)
 
     monkeypatch.setattr(further_disk.FurtherDisk, "_open_reader", open_reader)
-    monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
+    monkeypatch.setattr("bleepstore_backend_local.backend.SLOW_OPEN", 60)
     monkeypatch.setattr(LocalReader, "open_cached", lambda path, *_: os.open(path, os.O_RDONLY))
     return disks
 

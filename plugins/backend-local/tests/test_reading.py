@@ -261,7 +261,7 @@ async def test_long_read_from_the_disk_reads_further_ahead(threads, read, blob, 
 
 @pytest.mark.usefixtures("page_cache")
 async def test_threads_open_blobs_after_a_slow_open(storage, blob, monkeypatch):
-    monkeypatch.setattr(backend, "NOTICEABLE", -1.0)
+    monkeypatch.setattr(backend, "SLOW_OPEN", -1.0)
     monkeypatch.setattr(storage, "_has_read_disk", lambda: True)
     calls = Calls(monkeypatch)
     assert await whole(storage, blob) == DATA
@@ -276,7 +276,7 @@ async def test_threads_open_blobs_after_a_slow_open(storage, blob, monkeypatch):
 
 @pytest.mark.usefixtures("page_cache")
 async def test_opening_that_waited_for_the_processor_alone_was_not_slow(storage, blob, monkeypatch):
-    monkeypatch.setattr(backend, "NOTICEABLE", -1.0)
+    monkeypatch.setattr(backend, "SLOW_OPEN", -1.0)
     monkeypatch.setattr(storage, "_has_read_disk", lambda: False)
     calls = Calls(monkeypatch)
     for _ in range(2):

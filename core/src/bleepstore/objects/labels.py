@@ -21,8 +21,11 @@ from bleepstore.storage import Target
 VERSION = "1"
 DEFAULT_TYPE = "binary/octet-stream"
 """The content type of an object without one. Labels omit it."""
-MAX_TYPE, MAX_KMS_KEY, MAX_CONTEXT = 255, 300, 2048
-"""Longer values are omitted, so that a label with the longest key is below ``MAX_LABEL``."""
+# Longer values are omitted, so that a label with the longest key is below MAX_LABEL.
+MAX_TYPE = 255
+MAX_KMS_KEY = 300
+MAX_CONTEXT = 2048
+
 UNKNOWN_CONTEXT = "?"
 """Replaces an encryption context that is too long. It is not valid base64."""
 

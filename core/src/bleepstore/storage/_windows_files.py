@@ -16,8 +16,10 @@ from bleepstore.storage._windows_permissions import private_attributes
 
 _READ = 0x80000000
 _WRITE = 0x40000000
-_SHARE_ALL, _NORMAL = 7, 0x80
+_SHARE_ALL = 7
 """Others may read, write, rename and delete the open file, as on Unix."""
+_NORMAL = 0x80
+"""FILE_ATTRIBUTE_NORMAL: the file has no other attributes."""
 _CREATE_NEW, _CREATE_ALWAYS, _OPEN_EXISTING, _OPEN_ALWAYS, _TRUNCATE_EXISTING = range(1, 6)
 _NO_INHERIT = 0x80
 _ON_DISK = 1
@@ -50,11 +52,11 @@ def open(path: str | os.PathLike[str], flags: int, mode: int = 0o777, /) -> int:
         action = _CREATE_NEW if flags & os.O_EXCL else _CREATE_ALWAYS if flags & os.O_TRUNC else _OPEN_ALWAYS
     else:
         action = _TRUNCATE_EXISTING if flags & os.O_TRUNC else _OPEN_EXISTING
-    rights = None if mode & 0o077 else byref(private_attributes())
+    security = None if mode & 0o077 else byref(private_attributes())
     if "\0" in (name := os.fspath(path)):
         raise ValueError("embedded null character")
     handle = library("kernel32").CreateFileW(
-        name, c_uint32(access), _SHARE_ALL, rights, action, _NORMAL, None
+        name, c_uint32(access), _SHARE_ALL, security, action, _NORMAL, None
     )
     if handle == -1:
         raise failure(path)
@@ -68,13 +70,13 @@ def open(path: str | os.PathLike[str], flags: int, mode: int = 0o777, /) -> int:
 
 
 def pread(file: int, length: int, at: int, /) -> bytes:
-    room = ctypes.create_string_buffer(min(length, _MAX_PIECE))
+    buffer = ctypes.create_string_buffer(min(length, _MAX_PIECE))
     count = c_uint32()
     done = library("kernel32").ReadFile(
-        _handle(file), room, len(room), byref(count), byref(_Position(offset=at))
+        _handle(file), buffer, len(buffer), byref(count), byref(_Position(offset=at))
     )
     check(done or last_error() == _END_OF_FILE)
-    return ctypes.string_at(room, count.value)
+    return ctypes.string_at(buffer, count.value)
 
 
 def pwrite(file: int, data: bytes, at: int, /) -> int:

@@ -1,4 +1,4 @@
-"""Private files on Windows, where a file has a list of rights (its DACL) instead of a mode.
+"""Private files on Windows, where a file has a list of permissions (its DACL) instead of a mode.
 
 A private file can be used by this user, by the system and by administrators, who correspond to root. The
 lists are written and read as text:
@@ -77,7 +77,7 @@ def is_private(path: Path) -> bool:
 
 
 def _allowed(descriptor: object) -> set[str]:
-    """The users and groups that have any right. A file without a list, as on FAT, is open to everyone."""
+    """The users and groups with any permission. A file without a list, as on FAT, is open to everyone."""
     result = c_wchar_p()
     convert = library("advapi32").ConvertSecurityDescriptorToStringSecurityDescriptorW
     check(convert(descriptor, _REVISION, _DACL, byref(result), None))

@@ -152,7 +152,7 @@ class BackendFailed(StorageFault):
 
 
 class AccessRefused(BackendFailed):
-    """The storage service refuses the credentials, rights or clock of this server, or the bucket is missing.
+    """The storage service refuses this server's credentials, permissions or clock, or lacks the bucket.
 
     The same call fails until an operator changes something.
     """
@@ -390,7 +390,7 @@ class StorageBackend(ABC):
         return ()
 
     def leave_free(self, file_system: int, size: int) -> None:
-        """Leave ``size`` bytes free on a file system of :meth:`disks` while another disk has room.
+        """Leave ``size`` bytes free on a file system of :meth:`disks` while another disk has free space.
 
         It applies to the files of this process. Since API 2.5.
         """

@@ -44,8 +44,9 @@ file_calls: _FileCalls = _windows_files if _IS_WINDOWS else os
 """``open``, ``pread``, ``pwrite``, ``rename`` and ``replace`` of ``os``, also on Windows. Since API 2.7.
 
 On Unix this is ``os`` itself. On Windows too, a file is binary, it can be renamed and deleted while it is
-open, and a mode without rights for others makes it private. But ``pread`` and ``pwrite`` change its position.
-Pass ``opener=file_calls.open`` to the built-in ``open`` if another process may delete or replace the file."""
+open, and a mode without permissions for others makes it private. But ``pread`` and ``pwrite`` change its
+position. Pass ``opener=file_calls.open`` to the built-in ``open`` if another process may delete or replace
+the file."""
 
 
 @contextlib.contextmanager
@@ -174,7 +175,7 @@ def write_all(file: int, data: bytes | bytearray | memoryview) -> None:
 
 
 def sync_file(file: int, *, attributes: bool = False) -> None:
-    """Write the content and the size of an open file to the disk. ``attributes``: also times and rights."""
+    """Write an open file's content and size to the disk. ``attributes``: also times and permissions."""
     if not _flush_drive(file):
         (os.fsync if attributes else getattr(os, "fdatasync", os.fsync))(file)
 
@@ -251,7 +252,7 @@ def write_file(
         try:
             try:
                 if like is not None and not _IS_WINDOWS:
-                    _copy_rights(like, descriptor)
+                    _copy_permissions(like, descriptor)
                 write_all(descriptor, data)
                 if durable:
                     sync_file(descriptor)
@@ -267,7 +268,7 @@ def write_file(
         sync_folder(path.parent)
 
 
-def _copy_rights(like: os.stat_result, descriptor: int) -> None:
+def _copy_permissions(like: os.stat_result, descriptor: int) -> None:
     """Changes only what differs, because file systems without owners and modes refuse both calls."""
     current = os.fstat(descriptor)
     if (current.st_uid, current.st_gid) != (like.st_uid, like.st_gid):

@@ -45,7 +45,7 @@ STATUSES: Mapping[int, type[StorageFault]] = {
 }
 """The fault for each HTTP status, if the service sends no more specific error code."""
 ACCESS_STATUSES = (401, 403)
-"""HTTP statuses with which services refuse credentials or rights."""
+"""HTTP statuses with which services refuse credentials or permissions."""
 START_TIMEOUT = 10.0
 """Seconds that a call may wait for a free thread."""
 

@@ -3,7 +3,7 @@
 The core asks more of such a backend than of a cloud, because questions cost nothing:
 
 - It scans all objects again and again, and updates the metadata. A scan changes nothing upstream.
-- Before it reads an object, it asks for the current state, also if the metadata has no such key.
+- Before it reads an object, it asks for the current state, even if the metadata has no such key.
 - A bucket is a place upstream, which the core creates and deletes with the bucket.
 
 If a place looks empty only because it is not mounted, each call for it raises
@@ -181,7 +181,7 @@ class WatchedBackend(NativeBackend, ABC):
         raise Unsupported(f"{name}: this backend cannot rename objects")
 
     async def stage_rename(self, source: Blob, name: str) -> NativeStaged:
-        """Stage a copy that keeps the date and the rights. The core publishes it, and deletes the source."""
+        """Stage a copy that keeps date and permissions. The core publishes it, and deletes the source."""
         raise Unsupported(f"{name}: this backend cannot rename objects between these places")
 
     async def recover_rename(self, source: str, name: str) -> None:

@@ -52,7 +52,7 @@ from bleepstore_backend_aws.staging import AwsBody
 
 log = logging.getLogger("bleepstore.aws")
 
-ROOM = MIB
+MIN_FREE = MIB
 """After a write failed because the service was full, this many bytes must be free again."""
 
 
@@ -119,10 +119,10 @@ class AwsBackend(AwsBucket):
         # AWS is never full. Other services check the free space before they check the precondition. This
         # precondition is false, so nothing is written.
         if self._section.endpoint_url and self.honoured.put:
-            content = self.encode_marker(self.marker) + b" " * (ROOM if self.lacked_room else 0)
+            content = self.encode_marker(self.marker) + b" " * (MIN_FREE if self.was_full else 0)
             with contextlib.suppress(TokenMismatch):
                 await self.calls.run(self.place, self.write_marker, content, expect="")
-            self.lacked_room = False
+            self.was_full = False
 
     async def stop(self) -> None:
         """Discard running writes, wait for running calls, and close the connections."""

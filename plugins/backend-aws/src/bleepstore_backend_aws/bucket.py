@@ -36,7 +36,7 @@ class AwsBucket(CloudBackend):
         super().__init__(f"bucket {section.bucket}", section.prefix, calls)
         self.part = max(section.part_mib * MIB, SMALLEST_PART)
         self.section_name = section.PATH
-        self.lacked_room = False
+        self.was_full = False
         """Whether the last write failed because the service was full."""
         self.budget = Budget(section.memory_mib * MIB, section.spool_dir)
         self.honoured = ALL_HONOURED
@@ -45,7 +45,7 @@ class AwsBucket(CloudBackend):
         self._confirmed: set[str] = set()
         """The algorithms of encryption that the service is known to apply."""
         self._section = section
-        self._room = names.MAX_LENGTH - len(self.prefix.encode())
+        self._max_name_length = names.MAX_LENGTH - len(self.prefix.encode())
 
     @contextlib.contextmanager
     def _faults(self, what: str) -> Iterator[None]:
@@ -53,11 +53,11 @@ class AwsBucket(CloudBackend):
             with faults(what):
                 yield
         except OutOfSpace:
-            self.lacked_room = True
+            self.was_full = True
             raise
 
     def name_of(self, bucket: str, key: str) -> str:
-        return names.name_of(bucket, key, self._room)
+        return names.name_of(bucket, key, self._max_name_length)
 
     async def confirm_encryption(self, requested: UpstreamEncryption | None) -> None:
         """Test an algorithm before its first write, as other services than AWS may ignore the headers.

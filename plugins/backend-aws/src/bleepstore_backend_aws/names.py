@@ -38,9 +38,9 @@ _TOKEN = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")
 # --- objects ----------------------------------------------------------------------------------------
 
 
-def name_of(bucket: str, key: str, room: int = MAX_LENGTH) -> str:
-    """The blob's name for a key. Raises KeyTooLong above ``room`` bytes, and Unsupported."""
-    return with_room(f"{bucket}/{escape_dots(key)}", room)
+def name_of(bucket: str, key: str, max_length: int = MAX_LENGTH) -> str:
+    """The blob's name for a key. Raises KeyTooLong above ``max_length`` bytes, and Unsupported."""
+    return with_room(f"{bucket}/{escape_dots(key)}", max_length)
 
 
 def key_of(name: str) -> tuple[str, str] | None:

@@ -141,14 +141,14 @@ class AwsBody(AwsObject):
         view = memoryview(data)
         while view:
             limit = part_size(self.backend.part, self._expected, self._number + 1)
-            room = limit - self._spool.size
-            if not room:
+            capacity = limit - self._spool.size
+            if not capacity:
                 await self._flush()
                 continue
-            piece = bytes(view[:room])
+            piece = bytes(view[:capacity])
             await keep(self, self._spool, piece)
             self.size += len(piece)
-            view = view[room:]
+            view = view[capacity:]
 
     def _look(self) -> None:
         """Raise the error of a part that could not be sent."""

@@ -33,7 +33,7 @@ class AzureContainer(CloudBackend):
         self.buffers = Buffers(self.block, section.memory_mib * MIB)
         self.section_name = section.PATH
         self._section = section
-        self._room = names.MAX_LENGTH - len(names.order(self.prefix)) // 2
+        self._max_name_length = names.MAX_LENGTH - len(names.order(self.prefix)) // 2
         self._container: ContainerClient | None = None
         self._copies_parts: bool | None = None
 
@@ -48,7 +48,7 @@ class AzureContainer(CloudBackend):
         return self.container.get_blob_client(self.prefix + name)
 
     def name_of(self, bucket: str, key: str) -> str:
-        return names.name_of(bucket, key, self._room)
+        return names.name_of(bucket, key, self._max_name_length)
 
     def delete_at(self, name: str, token: str | None) -> None:
         """Delete a blob with this token, if it exists. Runs in a thread."""

@@ -56,15 +56,17 @@ def _unescape(text: str) -> str:
 # --- blobs ------------------------------------------------------------------------------------------
 
 
-def name_of(bucket: str, key: str, room: int = MAX_LENGTH) -> str:
-    """The blob's name for a key. Raises KeyTooLong above ``room`` code units, and Unsupported."""
+def name_of(bucket: str, key: str, max_length: int = MAX_LENGTH) -> str:
+    """The blob's name for a key. Raises KeyTooLong above ``max_length`` code units, and Unsupported."""
     name = f"{bucket}/{_escape_key(key)}"
     try:
         length = len(name.encode("utf-16-be")) // 2
     except UnicodeEncodeError as error:
         raise Unsupported("the key is not valid Unicode") from error
-    if length > room:
-        raise KeyTooLong(f"it has {length} characters with its bucket and escapes, and the limit is {room}")
+    if length > max_length:
+        raise KeyTooLong(
+            f"it has {length} characters with its bucket and escapes, and the limit is {max_length}"
+        )
     return name
 
 

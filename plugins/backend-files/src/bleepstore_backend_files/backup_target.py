@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping
 from bleepstore.storage.disk_files import sync_file, sync_folder, sync_open_folder, write_all
 from bleepstore.storage.native import BatchReads, FolderTarget
 
-from bleepstore_backend_files import rights
+from bleepstore_backend_files import permissions
 from bleepstore_backend_files.backend import FilesBackend
 from bleepstore_backend_files.drafts import Draft
 from bleepstore_backend_files.faults import after_change
@@ -84,7 +84,7 @@ class FilesBackupTarget(FilesBackend, BatchReads, FolderTarget):
         self.drafts.add(draft.id)
         try:
             write_all(draft.file, content)
-            rights.as_new_file(draft.file, walk.folder, self.folder.umask)
+            permissions.as_new_file(draft.file, walk.folder, self.folder.umask)
             # A later run takes each listed file for complete, so the sync comes before the name.
             sync_file(draft.file, attributes=True)
             draft.close()

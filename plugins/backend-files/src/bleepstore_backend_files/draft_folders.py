@@ -130,7 +130,7 @@ def _remove_if_empty(walk: Walk) -> bool:
 
 
 def make_private(walk: Walk, folder: int) -> None:
-    """Corrects the mode if other users could only read, or the server lacks a right. Raises NotPrivate."""
+    """Correct the mode if others could only read, or the server lacks a permission. Raises NotPrivate."""
     found = os.fstat(folder)
     if found.st_uid == os.geteuid() and ~found.st_mode & stat.S_IRWXU:
         with contextlib.suppress(OSError):
@@ -182,7 +182,7 @@ def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
     except PermissionError:
         return _Probe(os.geteuid(), has_modes=True)
     try:
-        with contextlib.suppress(OSError):  # an inherited ACL of NFS or ZFS can add rights
+        with contextlib.suppress(OSError):  # an inherited ACL of NFS or ZFS can add permissions
             os.fchmod(file, 0o600)
         found = os.fstat(file)
     finally:

@@ -51,7 +51,7 @@ class Draft:
                 raise
             return
         for is_last in (False, True):
-            # A draft gets its rights before it is in its folder, which may be private.
+            # A draft gets its permissions before it is in its folder, which may be private.
             with opened_drafts(root, place, create=True) as walk:
                 assert walk is not None
                 try:
@@ -210,7 +210,7 @@ def remove_if_abandoned(folder: int, name: str, active: Collection[str] = ()) ->
     age = time.time() - found.st_ctime
     if name.removeprefix(STRAY) in active or age <= GRACE or not stat.S_ISREG(found.st_mode):
         return False
-    with contextlib.suppress(PermissionError):  # it has got the rights of its object, so it is complete
+    with contextlib.suppress(PermissionError):  # it has got the permissions of its object, so it is complete
         file = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
         try:
             if not lock(file, shared=True, strict=True):

@@ -24,8 +24,10 @@ from bleepstore_backend_files.tree import Walk
 SAMPLE_SIZE = 8
 MAX_FOLDERS = 64
 """After this many folders, a search continues only for its first file."""
-MAX_DEPTH, MAX_PATH = 513, 1088
-"""Segments and bytes of the longest path of an object."""
+MAX_DEPTH = 513
+"""Segments of the longest path of an object."""
+MAX_PATH = 1088
+"""Bytes of the longest path of an object."""
 _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]*")
 
 

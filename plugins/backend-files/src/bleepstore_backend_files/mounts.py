@@ -29,8 +29,10 @@ from bleepstore_backend_files.spelling import COARSEST_CLOCK
 from bleepstore_backend_files.states import token_of
 from bleepstore_backend_files.tree import Walk, opened
 
-FOLDERS_AS_BUCKETS, ONE_BUCKET = "1", "2"
-"""The versions of the layout. The mark has one after the store id."""
+FOLDERS_AS_BUCKETS = "1"
+"""The layout version in which each top folder is a bucket. The mark has the version after the store id."""
+ONE_BUCKET = "2"
+"""The layout version in which the whole folder is one bucket."""
 
 log = logging.getLogger("bleepstore.files")
 

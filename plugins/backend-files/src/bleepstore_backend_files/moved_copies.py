@@ -10,7 +10,7 @@ from functools import partial
 from bleepstore.storage import AccessRefused, Blob, Target
 from bleepstore.storage.disk_files import sync_file
 
-from bleepstore_backend_files import attributes, rights
+from bleepstore_backend_files import attributes, permissions
 from bleepstore_backend_files.moved_folders import make_like
 from bleepstore_backend_files.names import Segments, path_of
 from bleepstore_backend_files.reading import open_file
@@ -21,7 +21,7 @@ from bleepstore_backend_files.writing import Backend, ObjectWrite, pieces_of
 
 
 class MovedCopy(ObjectWrite):
-    """It has the dates, rights and attributes of the source, as far as the file system allows."""
+    """It has the dates, permissions and attributes of the source, as far as the file system allows."""
 
     def __init__(self, backend: Backend, source: Blob, name: str) -> None:
         bucket, _, key = name.partition("/")
@@ -59,7 +59,7 @@ class MovedCopy(ObjectWrite):
             _copy_attributes(origin.folder, self._old[-1], draft)
             with contextlib.suppress(OSError):
                 os.utime(draft, ns=(found.st_atime_ns, found.st_mtime_ns))
-            rights.as_replaced_file(draft, origin.folder, self._old[-1], found)
+            permissions.as_replaced_file(draft, origin.folder, self._old[-1], found)
         copy = os.fstat(draft)
         if (copy.st_uid, copy.st_gid) == (found.st_uid, found.st_gid):
             with contextlib.suppress(OSError):
@@ -87,6 +87,6 @@ class MovedCopy(ObjectWrite):
 def _copy_attributes(folder: int, name: str, draft: int) -> None:
     file = open_file(folder, name)
     try:
-        attributes.copy(file, draft, without=(rights.ACL, rights.NFS_ACL))
+        attributes.copy(file, draft, without=(permissions.ACL, permissions.NFS_ACL))
     finally:
         os.close(file)

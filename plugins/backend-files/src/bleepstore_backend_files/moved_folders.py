@@ -1,4 +1,4 @@
-"""The folders of moved objects: new ones get the rights of the old ones, and empty ones follow the files."""
+"""The folders of moved objects: new ones get the old permissions, and empty ones follow the files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bleepstore.storage.file_names import ESCAPED, OURS
 from bleepstore.storage.threads import Calls
 from bleepstore.terminal import counted
 
-from bleepstore_backend_files import attributes, rights
+from bleepstore_backend_files import attributes, permissions
 from bleepstore_backend_files.empty_folders import MAX_NAMES
 from bleepstore_backend_files.folder import Folder
 from bleepstore_backend_files.names import Segments, bucket_folder, is_text, path_of, readable
@@ -29,8 +29,8 @@ Below = tuple[str, ...]
 def make_like(walk: Walk, path: Segments, old: Segments) -> None:
     """Go down to ``path``, and create its missing folders. Blocks.
 
-    Each gets the rights and attributes of the folder that is as far from the end of ``old``, if that is not
-    the bucket.
+    Each gets the permissions and attributes of the folder that is as far from the end of ``old``, if that is
+    not the bucket.
     Otherwise the files of a private folder would become readable when they are moved one by one.
     """
     if walk.enter(path[len(walk.path) :]):
@@ -42,14 +42,14 @@ def make_like(walk: Walk, path: Segments, old: Segments) -> None:
             depth = len(old) - (len(path) - len(walk.path))
             is_plain = min(depth, len(walk.path)) > 1 and ESCAPED not in (old[1], path[1])
             if is_plain and model.enter(old[len(model.path) : depth]):
-                _copy_rights(model.folder, walk.folder)
+                _copy_permissions(model.folder, walk.folder)
 
 
-def _copy_rights(model: int, folder: int) -> None:
+def _copy_permissions(model: int, folder: int) -> None:
     found = os.fstat(model)
-    attributes.copy(model, folder, without=(rights.ACL, rights.NFS_ACL))
-    attributes.write(folder, rights.DEFAULT_ACL, attributes.read(model, rights.DEFAULT_ACL))
-    rights.as_replaced_file(folder, model, ".", found)
+    attributes.copy(model, folder, without=(permissions.ACL, permissions.NFS_ACL))
+    attributes.write(folder, permissions.DEFAULT_ACL, attributes.read(model, permissions.DEFAULT_ACL))
+    permissions.as_replaced_file(folder, model, ".", found)
     kept = found.st_mode & (stat.S_ISGID | stat.S_ISVTX)
     with contextlib.suppress(OSError):
         os.fchmod(folder, os.fstat(folder).st_mode & 0o777 | stat.S_IRWXU | kept)
@@ -168,7 +168,7 @@ class _Removal:
             for path in empty:
                 if walk is None:
                     return
-                if self._is_opened(path):  # the old folder keeps its rights, for a move back
+                if self._is_opened(path):  # the old folder keeps its permissions, for a move back
                     self.remaining.append(f"{_prefix(path)} (the new folder lets more local users in)")
                 elif path not in staying:
                     if path not in refused and self._move(walk, path, is_leaf=path not in parents):
@@ -193,7 +193,8 @@ class _Removal:
         return bool(gained & (stat.S_IXGRP | stat.S_IXOTH))
 
     def _move(self, walk: Walk, path: Below, *, is_leaf: bool) -> bool:
-        *parent, name = old = (*self._top, *path)
+        old = (*self._top, *path)
+        *parent, name = old
         while walk.path != parent[: len(walk.path)]:
             if not _leave(walk):
                 raise Unsupported(f"another program has moved a folder in {'/'.join(self._top)}")

@@ -27,8 +27,10 @@ from bleepstore_backend_files.names import BUCKET_NAME, DRAFTS, LOCK
 from bleepstore_backend_files.root import Root
 from bleepstore_backend_files.tree import opened
 
-ATTEMPTS, POLL_INTERVAL = 20, 0.05
-"""How often and after how many seconds a process tries again, while another one writes its name."""
+ATTEMPTS = 20
+"""How often a process tries again while another one writes its name."""
+POLL_INTERVAL = 0.05
+"""Seconds between these attempts."""
 _OPEN = os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK
 """NFS gives an exclusive lock only to a descriptor that is open for writing (flock(2), "NFS details")."""
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -53,7 +55,7 @@ class ServerLock:
     def hold(self, *, again: bool = False, create: bool = True) -> None:
         """Take the lock, unless this process has it in the present folder. Raises ReadOnly, NotMounted.
 
-        ``again``: also if the last attempt has found no place for it. ``create``: the file, if it is missing.
+        ``again``: even if the last attempt has found no place for it. ``create``: the file, if it is missing.
         """
         with self._mutex:
             if self._held is not None and (self._files or not again):

@@ -65,7 +65,8 @@ class SmallWrite(ObjectWrite):
     def _fill(self, walk: Walk, old: os.stat_result | None) -> None:
         self.append(self._body)
         if not self.folder.has_branches:
-            self.size, self._modified = len(self._body), time.time_ns()
+            self.size = len(self._body)
+            self._modified = time.time_ns()
             self._describe(walk, old)
 
     @staticmethod

@@ -44,7 +44,9 @@ class Walk:
     def branch(self) -> Walk:
         """Another walk, which begins at this folder."""
         other = Walk.__new__(Walk)
-        other.root, other.path, other.folder = self.root, list(self.path), os.dup(self.folder)
+        other.root = self.root
+        other.path = list(self.path)
+        other.folder = os.dup(self.folder)
         return other
 
     def leave(self, parent: os.stat_result) -> bool:

@@ -48,7 +48,8 @@ class _Folder:
         at = len(self.parts) - 1
         if name:
             at = bisect_left(parts, name, hi=at, key=lambda part: part[0])
-        self.is_settled, self.parts = False, (*parts[:at], (parts[at][0], None), *parts[at + 1 :])
+        self.is_settled = False
+        self.parts = (*parts[:at], (parts[at][0], None), *parts[at + 1 :])
 
 
 class Watch(FolderWatch):

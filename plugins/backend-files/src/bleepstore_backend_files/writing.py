@@ -16,7 +16,7 @@ from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch,
 from bleepstore.storage.disk_files import sync_file, sync_open_folder, write_all
 from bleepstore.storage.staging import ThreadedBackend, ThreadedStaged
 
-from bleepstore_backend_files import attributes, rights
+from bleepstore_backend_files import attributes, permissions
 from bleepstore_backend_files.drafts import Draft
 from bleepstore_backend_files.empty_folders import is_empty_tree, remove_empty_folders
 from bleepstore_backend_files.faults import after_change
@@ -32,7 +32,7 @@ NO_LINKS = frozenset({errno.EPERM, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS
 ATTEMPTS = 10
 """How often a rename is tried, if other requests and programs remove its folders or change the old file."""
 PREPARATIONS = 3
-"""How often a draft is synced. If the old file changes again, the draft gets only its rights."""
+"""How often a draft is synced. If the old file changes again, the draft gets only its permissions."""
 COARSE = 1_000_000_000
 """Nanoseconds. If dates have such steps, an edit soon after an upload would keep the mtime."""
 
@@ -120,7 +120,7 @@ class ObjectWrite(DraftWrite):
         *self._folders, self._last = path_of(self.blob_name)
         self._modified = 0
         self._prepared_for = ""
-        """The token of the file whose rights the draft has. It is empty for a new file."""
+        """The token of the file whose permissions the draft has. It is empty for a new file."""
         self._preparations = 0
         self._was_refused = False
 
@@ -195,29 +195,29 @@ class ObjectWrite(DraftWrite):
             return self._prepare(walk, walk.file(self._last) if walk.enter(self._folders) else None)
 
     def _prepare(self, walk: Walk, old: os.stat_result | None) -> str:
-        """Give the draft its date and its rights, and return its fingerprint."""
+        """Give the draft its date and its permissions, and return its fingerprint."""
         self._describe(walk, old)
         return self._sync_draft()
 
     def _describe(self, walk: Walk, old: os.stat_result | None) -> None:
         file = self.draft.file
         if self._preparations:
-            rights.as_draft(file)
+            permissions.as_draft(file)
         self._preparations += 1
         _set_date(file, self._modified, 0 if old is None else old.st_mtime_ns)
         attributes.describe(file, self._target)
-        self._give_rights(walk, old)
+        self._set_permissions(walk, old)
 
     def _sync_draft(self) -> str:
         file = self.draft.file
         sync_file(file, attributes=True)
         return fingerprint_of(os.fstat(file))
 
-    def _give_rights(self, walk: Walk, old: os.stat_result | None) -> None:
+    def _set_permissions(self, walk: Walk, old: os.stat_result | None) -> None:
         if old is None:
-            rights.as_new_file(self.draft.file, walk.folder, self.folder.umask)
+            permissions.as_new_file(self.draft.file, walk.folder, self.folder.umask)
         else:
-            rights.as_replaced_file(self.draft.file, walk.folder, self._last, old)
+            permissions.as_replaced_file(self.draft.file, walk.folder, self._last, old)
         self._prepared_for = _token(old)
 
     def publish_blocking(self, expect: str | None) -> str:
@@ -277,7 +277,7 @@ class ObjectWrite(DraftWrite):
             if self._preparations < PREPARATIONS:
                 self._prepare(walk, old)
                 return None  # the file may have changed during the sync
-            self._give_rights(walk, old)
+            self._set_permissions(walk, old)
         walk.make(self._folders[len(walk.path) :])
         if not has_folders and self._old_file(walk) is not None:
             return None

@@ -36,7 +36,7 @@ class GcpBucket(CloudBackend):
         self.section = section
         self.buffer = section.buffer_mib * MIB
         self.buffers = Buffers(self.buffer, section.memory_mib * MIB)
-        self._room = names.MAX_LENGTH - len(self.prefix.encode())
+        self._max_name_length = names.MAX_LENGTH - len(self.prefix.encode())
         self._bucket: Bucket | None = None
         self.session: Any = None
         """The HTTP session of the client, after :meth:`start`."""
@@ -57,7 +57,7 @@ class GcpBucket(CloudBackend):
         return name.removeprefix(self.prefix)
 
     def name_of(self, bucket: str, key: str) -> str:
-        return names.name_of(bucket, key, self._room)
+        return names.name_of(bucket, key, self._max_name_length)
 
     def delete_at(self, name: str, token: str | None) -> None:
         """Delete an object with this token, if it exists. Runs in a thread."""

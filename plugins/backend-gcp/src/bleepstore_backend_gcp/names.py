@@ -41,9 +41,9 @@ _MAYBE_LINE_END = re.compile(r"%(?:25)*[02]?\Z")
 # --- objects ----------------------------------------------------------------------------------------
 
 
-def name_of(bucket: str, key: str, room: int = MAX_LENGTH) -> str:
-    """The blob's name for a key. Raises KeyTooLong above ``room`` bytes, and Unsupported."""
-    return with_room(f"{bucket}/{_escape(key)}", room)
+def name_of(bucket: str, key: str, max_length: int = MAX_LENGTH) -> str:
+    """The blob's name for a key. Raises KeyTooLong above ``max_length`` bytes, and Unsupported."""
+    return with_room(f"{bucket}/{_escape(key)}", max_length)
 
 
 def key_of(name: str) -> tuple[str, str] | None:

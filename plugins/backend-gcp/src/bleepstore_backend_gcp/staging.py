@@ -90,7 +90,8 @@ class GcpBody(GcpStaged):
             self._send(rest, last=True)
         else:
             self._body = rest[:] if rest is not None else b""
-            self.size, self._crc = len(self._body), google_crc32c.value(self._body)
+            self.size = len(self._body)
+            self._crc = google_crc32c.value(self._body)
         return fingerprint(self.size, self._crc)
 
     def make(self, publication: Publication) -> Published:

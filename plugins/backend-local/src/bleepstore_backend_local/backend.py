@@ -78,10 +78,10 @@ TOKEN = "BLEEPSTORE_SERVER_TOKEN"  # noqa: S105 - the name of a variable
 FOLDERS = 256
 """Number of folders in ``blobs/``."""
 
-NOTICEABLE = 0.002
+SLOW_OPEN = 0.002
 """If opening a file on the event loop takes longer than this, in seconds, the next files are opened in
 threads."""
-WARY = 1.0
+THREADS_AFTER_SLOW_OPEN = 1.0
 """Seconds for which files are then opened in threads."""
 
 T = TypeVar("T")
@@ -292,9 +292,9 @@ class LocalBackend(BlobFolder, StorageBackend):
             return LocalReader.open_cached(path, blob, start, length)
         finally:
             now = time.monotonic()
-            if now - began > NOTICEABLE and self._has_read_disk():
+            if now - began > SLOW_OPEN and self._has_read_disk():
                 # The directory entry was not in the cache. The next ones are probably not there either.
-                self._threads_until = now + WARY
+                self._threads_until = now + THREADS_AFTER_SLOW_OPEN
 
     def _has_read_disk(self) -> bool:
         """Whether this thread has read from a disk since the last call. Otherwise the processor was busy."""
@@ -320,7 +320,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         return () if disks is None or len(disks.listed) == 1 else await disks.statuses()
 
     def leave_free(self, file_system: int, size: int) -> None:
-        """New files take these bytes only if no other disk has room."""
+        """New files take these bytes only if no other disk has free space."""
         if self._disk_set is not None:
             self._disk_set.left_free[file_system] = size
 

@@ -184,7 +184,7 @@ class FolderObjects(GatewayObjects):
             await self.gateway.finish(Rename(self.gateway, bucket, source, command).run())
 
     async def reserve_folders(self, bucket: BucketRecord, prefix: str) -> bool:
-        """Count the folders of a prefix as created. ``False``: a quota has no room for them."""
+        """Count the folders of a prefix as created. ``False``: they would exceed a quota."""
         quota = self.gateway.quota
         with contextlib.suppress(Refused):
             async with contextlib.nullcontext() if quota is None else quota.creating(bucket, prefix):

@@ -32,7 +32,7 @@ class FolderQuota:
 
     @contextlib.asynccontextmanager
     async def creating(self, bucket: BucketRecord, key: str) -> AsyncIterator[None]:
-        """Surrounds the write of a key. Raises Refused QUOTA_EXCEEDED if its folders have no room."""
+        """Surrounds the write of a key. Raises Refused QUOTA_EXCEEDED if its folders exceed a quota."""
         quotas = await self._metadata.quotas(bucket) if "/" in key else ()
         paths = await self._new_folders(bucket, key) if quotas else []
         if paths:

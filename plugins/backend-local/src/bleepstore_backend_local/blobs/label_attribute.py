@@ -69,11 +69,11 @@ elif sys.platform in ("darwin", "linux"):
         _checked(_library.fsetxattr(file, ATTRIBUTE.encode(), value, ctypes.c_size_t(len(value)), 0, 0))
 
     def _get(path: Path | str) -> bytes:
-        room = ctypes.create_string_buffer(MAX_LABEL + _SUM)
+        buffer = ctypes.create_string_buffer(MAX_LABEL + _SUM)
         size = _library.getxattr(
-            os.fsencode(path), ATTRIBUTE.encode(), room, ctypes.c_size_t(len(room)), 0, 0
+            os.fsencode(path), ATTRIBUTE.encode(), buffer, ctypes.c_size_t(len(buffer)), 0, 0
         )
-        return room.raw[: _checked(size)]
+        return buffer.raw[: _checked(size)]
 
 else:
 

@@ -12,8 +12,10 @@ STAMP = "disk-id-stamp"
 """See ``rollback.stamps``. With this prefix, ``disks add`` of release 0.4 accepts a folder that has it."""
 STOPPED = Path("status", "disks-stamped")
 """This file, next to the database, is written by a stop that stamped all writes. Opening removes it."""
-ONE_DISK, SEVERAL_DISKS = 1, 2
-"""The formats. Releases that know only one disk refuse the second: they would take files for missing."""
+ONE_DISK = 1
+"""The format of a store with one disk."""
+SEVERAL_DISKS = 2
+"""The format with further disks. Releases that know only one disk refuse it: they would miss files."""
 
 
 def id_line(store_id: str, version: int) -> str:

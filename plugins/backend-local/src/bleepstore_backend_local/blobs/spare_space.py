@@ -19,7 +19,7 @@ FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 def pad_lock(lock: int) -> None:
-    """Append the spare space to the open lock file, as far as the disk has room."""
+    """Append the spare space to the open lock file, as far as the disk has free space."""
     with contextlib.suppress(OSError):
         os.write(lock, b" " * SPARE)
 

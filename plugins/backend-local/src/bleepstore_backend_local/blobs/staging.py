@@ -64,7 +64,7 @@ class LocalStaged(StagedBlob):
         """Writes the file of a blob that is large, or may become so."""
         self._begun = 0
         """Number of bytes that the disk has started to write."""
-        self._noted = False
+        self._is_in_journal = False
         """Whether the journal contains the name for this write."""
         self._path: str | None = None
         """The current path of the file that this write created. Another write may create another copy."""
@@ -118,7 +118,7 @@ class LocalStaged(StagedBlob):
 
     def _create(self) -> None:
         self._backend.journal.enter(self.name)
-        self._noted = True
+        self._is_in_journal = True
         self._file = self._backend.create(self._temporary)
         self._path = self._temporary
         if self._is_large:
@@ -182,13 +182,13 @@ class LocalStaged(StagedBlob):
 
     async def settle(self) -> None:
         """Remove the name from the journal, after the commit. Does not wait for it."""
-        if self._noted:
-            self._noted = False
+        if self._is_in_journal:
+            self._is_in_journal = False
             self._backend.leave_soon(self.name)
 
     def _leave(self) -> None:
         """Remove the name from the journal once: another write of the same blob may have its own entry."""
-        noted, self._noted = self._noted, False
+        noted, self._is_in_journal = self._is_in_journal, False
         if noted:
             self._backend.journal.leave(self.name)
 

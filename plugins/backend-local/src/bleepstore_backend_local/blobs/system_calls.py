@@ -43,16 +43,16 @@ _preadv2 = _find("preadv2", ctypes.c_int, ctypes.c_void_p, ctypes.c_int, ctypes.
 _sync_file_range = _find("sync_file_range", ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
 
 
-def _read_by_python(file: int, room: memoryview, at: int) -> int:
+def _read_by_python(file: int, buffer: memoryview, at: int) -> int:
     try:
-        return os.preadv(file, (room,), at, os.RWF_NOWAIT)
+        return os.preadv(file, (buffer,), at, os.RWF_NOWAIT)
     except OSError:
         return 0
 
 
-def read_by_library(file: int, room: memoryview, at: int) -> int:
+def read_by_library(file: int, buffer: memoryview, at: int) -> int:
     """Read as ``os.preadv`` does if Python was built for a C library with ``preadv2``."""
-    span = _Span(ctypes.addressof(ctypes.c_char.from_buffer(room)), len(room)) if room else _Span()
+    span = _Span(ctypes.addressof(ctypes.c_char.from_buffer(buffer)), len(buffer)) if buffer else _Span()
     received: int = _preadv2(file, ctypes.byref(span), 1, at, _NOWAIT)
     return max(received, 0)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bleepstore.storage import DiskStatus
@@ -21,7 +21,7 @@ from bleepstore.terminal import (
     print_outcome,
 )
 
-from bleepstore_backend_local.disk_commands.drain_capacity import check_room
+from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.disk_commands.drain_waiting import DrainWatcher, server_runs
 from bleepstore_backend_local.disk_commands.store_disks import (
     add_disk_argument,
@@ -31,6 +31,7 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     find_disk,
     opened_root,
 )
+from bleepstore_backend_local.disks.database_space import kept_for_database
 from bleepstore_backend_local.disks.disk_list import (
     FIRST,
     ListedDisk,
@@ -38,7 +39,10 @@ from bleepstore_backend_local.disks.disk_list import (
     read_list,
     write_list,
 )
+from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.drain_progress import DrainProgress, clear_progress, read_progress
+from bleepstore_backend_local.disks.free_space import space_for
+from bleepstore_backend_local.disks.moving.disk_content import stored_files
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -80,7 +84,7 @@ async def _begin(options: Namespace, root: Path) -> ListedDisk:
             _check_others(options, path, statuses)
             disks = backend.disk_set()
             assert disks is not None
-            await check_room(disks, statuses, path)
+            await _check_capacity(disks, statuses, path)
         with locked_list(root) as current:
             if current == listed:
                 clear_progress(root, disk.id)
@@ -142,3 +146,60 @@ def _drained_lines(options: Namespace, path: str, disk: ListedDisk, progress: Dr
         return [*lines, "Keep it mounted: it has the journal and the list of disks."]
     forget = command_line(options, "disks forget", path)
     return [*lines, f"You can unmount it. To remove it from the list, run `{forget}`."]
+
+
+@dataclass(slots=True)
+class _Content:
+    total: int = 0
+    largest: int = 0
+
+
+async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: str) -> None:
+    """Raise CommandFailed unless the other disks can take a disk's files. Raises OSError, DiskMissing."""
+    targets = [disk for disk in statuses if disk.state == "active" and not disk.fault and disk.path != path]
+    capacities = {disk.file_system: _capacity_of(disk, statuses[0]) for disk in targets}
+    folders = {disk.root: disk for disk in (disks.first, *disks.further)}
+    own = 0
+    others = 0
+    largest = 0
+    for disk in statuses:
+        if disk.path in folders and not disk.fault and (disk.path == path or disk.state == "draining"):
+            content = await _measure(folders[disk.path])
+            needed = (
+                0 if disk.file_system in capacities else content.total
+            )  # there, each move frees its space
+            if disk.path == path:
+                own = needed
+                largest = content.largest
+            else:
+                others += needed
+    capacity = sum(capacities.values())
+    remedy = "add a disk or delete objects"
+    if own and own + others > capacity:
+        drains = f", other drains need {format_bytes(others)}" if others else ""
+        raise CommandFailed(
+            f"{path}: its files need {format_bytes(own)}{drains}, and the other disks have room for "
+            f"{format_bytes(capacity)}, so {format_bytes(own + others - capacity)} are missing: {remedy}"
+        )
+    if largest > (most := max(capacities.values())):
+        raise CommandFailed(
+            f"{path}: its largest file needs {format_bytes(largest)}, and no other disk has room for more "
+            f"than {format_bytes(most)}, so {format_bytes(largest - most)} are missing: {remedy}"
+        )
+
+
+def _capacity_of(disk: DiskStatus, first: DiskStatus) -> int:
+    """The bytes that a drain may move to a disk."""
+    # Assume that metadata.db is on the file system of root_dir, as the choice of a disk does.
+    kept = kept_for_database(disk.size) if disk.file_system == first.file_system else 0
+    return 0 if disk.write_fault else max(disk.free - kept, 0)
+
+
+async def _measure(disk: BlobFolder) -> _Content:
+    content = _Content()
+    async for files in stored_files(disk):
+        for file in files:
+            size = space_for(file.size)
+            content.total += size
+            content.largest = max(content.largest, size)
+    return content

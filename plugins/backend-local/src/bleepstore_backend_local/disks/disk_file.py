@@ -22,7 +22,7 @@ from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired
 PIECE = 1024 * 1024
 """Bytes that are read back at a time. A disk is also measured each time after this many were written."""
 SCARCE = 64
-"""If a disk has room for fewer files of a size, such a file is allocated before it is written. Otherwise
+"""If a disk has space for fewer files of a size, such a file is allocated before it is written. Otherwise
 parallel writes could each take a part of the last space, and all fail."""
 PLENTY = 1024 * PIECE
 """A disk with more free bytes is measured only before a small file is written, and not again after it."""
@@ -37,7 +37,7 @@ class DiskRefused(Exception):
 
 
 class SpaceKept(OutOfSpace):
-    """The disk has room, but the database needs it. No byte of the piece was written."""
+    """The disk has free space, but the database needs it. No byte of the piece was written."""
 
 
 class DiskFile(LocalStaged):
@@ -118,7 +118,7 @@ class DiskFile(LocalStaged):
             self._require(0)
 
     def _require(self, size: int) -> int:
-        """Measure the disk, and return its free bytes. Raises OutOfSpace unless it has room for ``size``."""
+        """Measure the disk, and return its free bytes. Raises OutOfSpace unless ``size`` bytes fit."""
         self.space.usage = usage = usage_of(self._file)
         self._measured = self.stored
         if usage.free - size < self.keep_free:
@@ -153,6 +153,6 @@ class DiskFile(LocalStaged):
                 yield
         except (OutOfSpace, BackendFailed, DiskMissing, DiskRetired) as fault:
             # The journal is the same for all disks. An existing file belongs to another write of the blob.
-            if not self._noted or isinstance(fault.__cause__, FileExistsError):
+            if not self._is_in_journal or isinstance(fault.__cause__, FileExistsError):
                 raise
             raise DiskRefused(fault) from fault

@@ -29,14 +29,14 @@ class Choice(NamedTuple):
 
 
 def least_for_database(disk_bytes: int) -> int:
-    """The free bytes that files leave even if no other disk has room, so that writes work after a delete."""
+    """The free bytes that files leave even if no other disk has space, so that writes work after a delete."""
     return min(4 * MIB, disk_bytes // 32)
 
 
 async def choose_target(disks: DiskSet, size: int, excluded: Collection[BlobFolder] = ()) -> BlobFolder:
     """The disk for a blob of ``size`` bytes that is moved. It leaves the database all of its space.
 
-    Raises OutOfSpace, or Unavailable if a missing or failing disk may have room.
+    Raises OutOfSpace, or Unavailable if a missing or failing disk may have space.
     """
     disks.refresh()
     return (await Chooser(disks, size, excluded, is_move=True).choose()).space.disk
@@ -58,7 +58,7 @@ class Chooser:
         self._left_free = disks.left_free
 
     async def choose(self) -> Choice:
-        """Raises OutOfSpace, or Unavailable if a missing or failing disk may have room."""
+        """Raises OutOfSpace, or Unavailable if a missing or failing disk may have space."""
         spaces = (self._first, *self._allowed)
         for space in spaces:
             space.measure_if_old()
@@ -75,7 +75,7 @@ class Chooser:
         promised = self._promised()
         usual = [
             (choice, usage)
-            for choice, usage in self._with_room()
+            for choice, usage in self._with_free_space()
             if choice.space.avoided_until <= now
             and not choice.space.write_fault
             and usage.free - promised.get(usage.file_system, 0) - choice.keep_free >= self._needed
@@ -83,7 +83,7 @@ class Chooser:
         return _least_full(usual, promised)
 
     async def _choice_after_measuring(self) -> Choice | None:
-        """Another worker may have deleted files. A disk that hangs is awaited only if no other has room."""
+        """Another worker may have deleted files. A disk that hangs is awaited only if no other has space."""
         measuring = {space.measure() for space in self._allowed}
         deadline = monotonic() + LAST_ANSWER
         while measuring and (left := deadline - monotonic()) > 0:
@@ -95,11 +95,11 @@ class Chooser:
     def _last_choice(self) -> Choice | None:
         """Running writes may fail, and an avoided disk may work again. The database's space comes last."""
         promised = self._promised()
-        return _least_full(self._with_room(), promised) or _least_full(
-            self._with_room(is_last=True), promised
+        return _least_full(self._with_free_space(), promised) or _least_full(
+            self._with_free_space(is_last=True), promised
         )
 
-    def _with_room(self, *, is_last: bool = False) -> list[tuple[Choice, Usage]]:
+    def _with_free_space(self, *, is_last: bool = False) -> list[tuple[Choice, Usage]]:
         choices = [
             (Choice(space, self._keep_free(usage, is_last=is_last)), usage)
             for space in self._allowed
@@ -112,7 +112,7 @@ class Chooser:
         return kept if is_last else max(kept, self._left_free.get(usage.file_system, 0))
 
     def _for_database(self, usage: Usage, *, is_last: bool) -> int:
-        """``root_dir`` has the journal, and usually ``metadata.db``. Only its files move to make room."""
+        """``root_dir`` has the journal, and usually ``metadata.db``. Only its files move to free space."""
         first = self._first
         if first.usage is None or first.usage.file_system != usage.file_system:
             return kept_for_database(usage.size) if usage.file_system == self._database else 0

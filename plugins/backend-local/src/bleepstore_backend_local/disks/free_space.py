@@ -22,8 +22,10 @@ from bleepstore_backend_local.disks.timed_calls import absolute
 
 MAX_AGE = 1.0
 """Seconds after which a disk is measured again. Other workers and other programs use it too."""
-AVOIDED_WHEN_FULL, AVOIDED_WHEN_FAILING = 2.0, 30.0
-"""Seconds for which a disk is used only if no other has room. Its free space does not show a quota."""
+AVOIDED_WHEN_FULL = 2.0
+"""Seconds for which a full disk is the last choice. Its free space does not show a quota."""
+AVOIDED_WHEN_FAILING = 30.0
+"""Seconds for which a disk is the last choice after a write to it failed."""
 BLOCK = 4096
 SPARE_INODES = 16
 """A disk with fewer is full. The database, the journals and the list of disks need some."""
@@ -158,7 +160,8 @@ class DiskSpace:
         fault = f"cannot be written ({cause})"
         if not self.write_fault:
             log.warning("the disk %s %s: new files go to the other disks", self.disk.root, fault)
-        self.write_fault, self.avoided_until = fault, monotonic() + AVOIDED_WHEN_FAILING
+        self.write_fault = fault
+        self.avoided_until = monotonic() + AVOIDED_WHEN_FAILING
 
     def note_success(self) -> None:
         if self.write_fault:

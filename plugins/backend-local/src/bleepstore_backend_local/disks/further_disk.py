@@ -25,7 +25,6 @@ from bleepstore_backend_local.blobs.blob_folder import WRITERS, BlobFolder
 from bleepstore_backend_local.blobs.blob_paths import blob_path
 from bleepstore_backend_local.blobs.faults import TOO_MANY_FILES, faults
 from bleepstore_backend_local.blobs.reading import LocalReader
-from bleepstore_backend_local.disks.disk_activity import READS, WRITES, completed_requests
 from bleepstore_backend_local.disks.disk_list import ListedDisk, read_list
 from bleepstore_backend_local.disks.disk_mark import Mark, why_missing
 from bleepstore_backend_local.disks.disk_readers import FurtherReader, read_errors
@@ -40,6 +39,10 @@ MARK_AGE = 1.0
 """Seconds for which a check of the mark is enough for reads that find their file."""
 HANGS = "does not answer"
 HANGS_FOR_WRITES = "does not answer writes"
+_READS_FIELD = 0
+"""The field of a block device's statistics that counts completed reads."""
+_WRITES_FIELD = 4
+"""The field that counts completed writes."""
 
 log = logging.getLogger("bleepstore.local")
 
@@ -76,16 +79,16 @@ class FurtherDisk(BlobFolder):
         self._device: int | None = None
         self._logged = ""
         self._log_lock = threading.Lock()
-        self._reads = self._watched(READERS, HANGS, READS, WRITES)
-        self._probes = self._watched(1, HANGS, READS, WRITES)
-        self._writes = self._watched(WRITERS, HANGS_FOR_WRITES, WRITES)
+        self._reads = self._watched(READERS, HANGS, _READS_FIELD, _WRITES_FIELD)
+        self._probes = self._watched(1, HANGS, _READS_FIELD, _WRITES_FIELD)
+        self._writes = self._watched(WRITERS, HANGS_FOR_WRITES, _WRITES_FIELD)
 
     def _watched(self, count: int, reason: str, *counters: int) -> WatchedThreads:
         return WatchedThreads(
             count,
             self.disk_timeout,
             error=partial(DiskMissing, self.root, reason),
-            progress=lambda: completed_requests(self._device, *counters),
+            progress=lambda: _completed_requests(self._device, *counters),
             changed=self._log_change,
         )
 
@@ -284,3 +287,18 @@ def abandon(opening: Future[LocalReader]) -> None:
     """Cancel a call of :meth:`FurtherDisk.begin_open`, or release its reader."""
     if not opening.cancel() and opening.exception() is None:
         opening.result().release()
+
+
+def _completed_requests(device: int | None, *fields: int) -> int:
+    """The sum of these counters of a block device, which tells a slow disk from one that hangs.
+
+    It is 0 if there are no counters, as for network file systems and on macOS.
+    Source: "Block layer statistics in /sys/block/<dev>/stat" in the documentation of Linux.
+    """
+    if device is None or not hasattr(os, "major"):
+        return 0
+    try:
+        counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+        return sum(int(counters[field]) for field in fields)
+    except (OSError, ValueError, IndexError):
+        return 0

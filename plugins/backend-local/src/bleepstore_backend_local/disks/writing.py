@@ -24,7 +24,7 @@ MAX_ATTEMPTS = 2
 
 
 async def stage(disks: DiskSet, name: str, size: int | None, label: bytes | None) -> StagedBlob:
-    """Begin a write. Raises OutOfSpace, or Unavailable if a missing or failing disk may have room."""
+    """Begin a write. Raises OutOfSpace, or Unavailable if a missing or failing disk may have free space."""
     choice = await Chooser(disks, size or 0).choose()
     return MovableBlob(disks, DiskFile(choice, name, size, label), size, label)
 
@@ -111,7 +111,7 @@ class MovableBlob(StagedBlob):
         await source.discard()
 
     async def _resume(self, file: DiskFile, fault: StorageFault) -> bool:
-        """No other disk has room, so the file may take most of the space of the database."""
+        """No other disk has free space, so the file may take most of the space of the database."""
         usage = file.space.usage
         if not (isinstance(fault, SpaceKept) and file.stored and usage):
             return False

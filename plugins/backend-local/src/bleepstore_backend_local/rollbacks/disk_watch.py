@@ -13,25 +13,29 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from time import monotonic
 
+from bleepstore.backups.found_damage import RecordedDamage, record_damaged_blobs
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
-from bleepstore.storage import DiskStatus, DiskUnavailable, StorageFault, Unavailable
+from bleepstore.storage import Blob, DiskStatus, DiskUnavailable, StorageFault, Unavailable
 from bleepstore.storage.disk_files import write_file
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, printable
 from bleepstore.turns import cancel_all
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
+from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 from bleepstore_backend_local.blobs.root_files import STOPPED, STORE_ID
-from bleepstore_backend_local.rollbacks.lost_files import LostFileSearch
-from bleepstore_backend_local.rollbacks.rollback_problems import older_metadata, unchecked_disk
+from bleepstore_backend_local.rollbacks.absent_files import LOOKUPS, absent_files
 from bleepstore_backend_local.rollbacks.stamps import Stamp, StampRecord, read_stamp, save_record, write_stamp
 
 ROOT = "root_dir"
 """The id of the first disk in the record."""
 PATIENCE = 2.5
 """Seconds for which a check or a stop waits for the disks, and a check for a search that has just begun."""
+_LOST_FILES_BATCH = 20_000
+"""Lost files whose objects are looked up together, because each lookup scans the rows."""
 
 log = logging.getLogger("bleepstore.local")
 
@@ -55,7 +59,7 @@ class DiskWatch:
         """The ids of such disks at the last check."""
         self._round: asyncio.Task[None] | None = None
         self._searching: asyncio.Task[None] | None = None
-        self._search = LostFileSearch(services, store)
+        self._search = _LostFileSearch(services, store)
         self._search_began = 0.0
         self._search_fault = ""
         with contextlib.suppress(OSError):  # another process of this server may have had the writer role
@@ -91,7 +95,7 @@ class DiskWatch:
         elif self._search_fault:
             progress = f"The check of its files has failed, and is repeated: {self._search_fault}"
         return [
-            unchecked_disk(paths[id], is_older=is_older, progress=progress)
+            _unchecked_disk_problem(paths[id], is_older=is_older, progress=progress)
             for id, is_older in self._record.unchecked.items()
             if id in paths and id not in missing
         ]
@@ -131,7 +135,7 @@ class DiskWatch:
         issued = record.issued
         for id, stamp in read.items():
             if id in record.stamps and stamp.number > issued:
-                self._services.problems.record(older_metadata(self._directory, disks[id].root))
+                self._services.problems.record(_older_metadata_problem(self._directory, disks[id].root))
             self._compare(id, stamp, is_newer=stamp.number > issued)
         if self._is_search_due and len(read) == len(disks) and not self._is_closed:
             await self._begin_search()
@@ -140,7 +144,8 @@ class DiskWatch:
             if writes != self._stamped_writes:
                 self._are_all_stamped = False
                 stamped = await self._raise({id: disks[id] for id in read if id not in self._unwritable})
-                self._stamped_writes, self._are_all_stamped = writes, stamped == len(disks)
+                self._stamped_writes = writes
+                self._are_all_stamped = stamped == len(disks)
             await self._save()
         except OSError as error:  # a full or failing disk is a problem of its own
             self._are_all_stamped = False
@@ -203,7 +208,8 @@ class DiskWatch:
         if self._searching is not None and self._searching.cancelling():
             await asyncio.wait([self._searching])
         if self._searching is None or self._searching.done():
-            self._search, self._search_began = LostFileSearch(self._services, self._store), monotonic()
+            self._search = _LostFileSearch(self._services, self._store)
+            self._search_began = monotonic()
             self._searching = asyncio.create_task(self._find_lost_files(), name="lost-files")
 
     async def _find_lost_files(self) -> None:
@@ -235,3 +241,85 @@ class DiskWatch:
                     )
         finally:
             await cancel_all([task for task in (self._round, self._searching) if task is not None])
+
+
+class _LostFileSearch:
+    """Looks up the file of each row, and records the objects that have lost theirs."""
+
+    def __init__(self, services: Services, store: LocalBackend) -> None:
+        self._services = services
+        self._store = store
+        self._lost: list[str] = []
+        self.checked = 0
+        """Files that were looked up until now."""
+
+    async def run(self) -> None:
+        """Raises MetadataUnavailable, and StorageFault if a disk does not answer."""
+        pacer = Pacer.of(self._services)
+        batch = list[Blob]()
+        async for blob in self._services.metadata.blobs():
+            if is_blob_name(blob.name):
+                batch.append(blob)
+            if len(batch) == LOOKUPS:
+                await self._look_up(batch)
+                batch.clear()
+                await pacer.pace()
+            if len(self._lost) >= _LOST_FILES_BATCH:
+                await self._record()
+        await self._look_up(batch)
+        await self._record()
+
+    async def _look_up(self, blobs: Sequence[Blob]) -> None:
+        absent, failures = await absent_files(self._store, blobs)
+        if failures:
+            raise failures[0]
+        for blob in absent:
+            try:
+                await (await self._store.open(blob, 0, 0)).close()
+            except StorageFault as fault:
+                # A bad sector is a plain DiskUnavailable. A missing disk raises a subclass.
+                if isinstance(fault, Unavailable) and type(fault) is not DiskUnavailable:
+                    raise
+                self._lost.append(blob.name)
+        self.checked += len(blobs)
+
+    async def _record(self) -> None:
+        """A file that was deleted with its object has no row by now, so it is not recorded."""
+        lost, self._lost = self._lost, []
+        if lost and (database := self._store.database) is not None:
+            known = (await RecordedDamage.of(self._services, database)).blobs  # their texts may name a cause
+            lost = [name for name in lost if name not in known]
+        if lost:
+            await record_damaged_blobs(self._services, lost, "its file is missing or damaged")
+
+
+def _unchecked_disk_problem(path: str, *, is_older: bool, progress: str) -> Problem:
+    path = printable(path)
+    cause = (
+        "has an older state than the server last saw, so objects may have lost their files"
+        if is_older
+        else "may have lost files while the server did not see it"
+    )
+    return Problem(
+        kind="disk-unchecked",
+        subject=path,
+        severity="critical" if is_older else "warning",
+        text=f"The disk {path} {cause}. {printable(progress)}",
+        remedy="Keep the server running with all its disks. This problem ends when it has looked up all "
+        "files, and objects without a file are then listed as `damaged-object`.",
+    )
+
+
+def _older_metadata_problem(directory: Path, disk: str) -> Problem:
+    folder = printable(str(directory.absolute()))
+    return Problem(
+        kind="metadata-rolled-back",
+        severity="critical",
+        is_loss=True,
+        text=f"The directory {folder} has an older state than the disk {printable(disk)}. The store has "
+        "forgotten all later changes, also those of users and policies.",
+        remedy="If you still have the current directory, stop the server and put it back. Otherwise stop the "
+        "server, and restore a newer backup or run `bleepstore salvage DIR NEW`, which finds the newer files "
+        "of the other disks. To keep the older state, run "
+        "`bleepstore status --acknowledge metadata-rolled-back`.",
+    )

@@ -32,7 +32,7 @@ from bleepstore_backend_local.disks.moving.disk_content import (
 )
 from bleepstore_backend_local.disks.moving.file_move import MOVE_ERRORS, FileInUse, FileMove, piece_size
 from bleepstore_backend_local.disks.moving.open_files import FileChanged, TargetFailed
-from bleepstore_backend_local.disks.moving.route import NoRoom, Route
+from bleepstore_backend_local.disks.moving.route import NoCapacity, Route
 
 PARALLEL_MOVES = 4
 """Files that are moved at once while no client is active. A file system can sync several files at once."""
@@ -41,12 +41,14 @@ BATCH_FILES = 32
 move, because the threads of several large batches would only compete for the interpreter."""
 DESCRIPTORS_PER_FILE = 4
 REPORT_INTERVAL = 0.25
-MIN_DELAY, MAX_DELAY = 0.1, 2.0
-"""Seconds between two rounds that leave files."""
+MIN_DELAY = 0.1
+"""The shortest pause between two rounds that leave files, in seconds."""
+MAX_DELAY = 2.0
+"""The longest such pause."""
 RETRY_FAILED = 30.0
 """Seconds after which a file that failed is read again. Reads of bad sectors delay all other reads."""
 
-ADD_ROOM = "Add, mount or repair a disk, or delete objects. The drain then continues."
+ADD_CAPACITY = "Add, mount or repair a disk, or delete objects. The drain then continues."
 MOUNT = "Mount the disk, and the drain continues. If it is dead, run `bleepstore disks forget DIR {}`."
 CHECK_DISK = "Check the disk and the permissions of its files. The drain tries again."
 GIVE_UP = CHECK_DISK + " To give the files up, unmount the disk and run `bleepstore disks forget DIR {}`."
@@ -59,9 +61,9 @@ class _Round:
     """The reasons why files stay after one visit of all folders."""
 
     in_use: int = 0
-    no_room: str = ""
+    no_capacity: str = ""
     too_large: float = math.inf
-    """The smallest size for which there was no room."""
+    """The smallest size for which no disk had enough free space."""
     failed: dict[str, str] = field(default_factory=dict)
 
 
@@ -145,11 +147,11 @@ class Drain:
             if not any(map(self._is_due, files)):  # otherwise their moves pause
                 await self._pacer.pace()
             for file in filter(self._is_due, files):
-                room = piece_size(self._pacer) - file.size
-                if room < 0 or file.name in self._failed:
+                bytes_left = piece_size(self._pacer) - file.size
+                if bytes_left < 0 or file.name in self._failed:
                     yield [file]
                     continue
-                if len(batch) >= self._batch_files or sum(other.size for other in batch) > room:
+                if len(batch) >= self._batch_files or sum(other.size for other in batch) > bytes_left:
                     yield batch
                     batch = []
                 batch.append(file)
@@ -198,11 +200,11 @@ class Drain:
             raise error
         if isinstance(error, FileInUse | FileChanged | DiskRetired):
             self._round.in_use += 1
-        elif isinstance(error, NoRoom | DiskMissing):
-            self._round.no_room = str(error)
+        elif isinstance(error, NoCapacity | DiskMissing):
+            self._round.no_capacity = str(error)
             self._round.too_large = min(self._round.too_large, file.size)
         elif isinstance(error, TargetFailed):
-            self._round.no_room = str(error)
+            self._round.no_capacity = str(error)
         else:
             text = f"{self._disk.path(file.name)}: {_described(error, file.name)}"
             if file.name not in self._failed:
@@ -214,15 +216,16 @@ class Drain:
         """Report why the round has left files. Returns whether it has."""
         result = self._round
         progress = self.progress
-        progress.failed_files, progress.failures = len(result.failed), [*result.failed.values()][:MAX_PATHS]
-        if result.no_room:
-            self._wait(result.no_room, ADD_ROOM)
+        progress.failed_files = len(result.failed)
+        progress.failures = [*result.failed.values()][:MAX_PATHS]
+        if result.no_capacity:
+            self._wait(result.no_capacity, ADD_CAPACITY)
         elif result.in_use:
             self._wait(f"{counted(result.in_use, 'file')} in use by uploads")
         elif result.failed:
             reason = f"{counted(len(result.failed), 'file')} cannot be moved ({progress.failures[0]})"
             self._wait(reason, GIVE_UP.format(shlex.quote(self._disk.root)), is_stuck=True)
-        return bool(result.no_room or result.in_use or result.failed)
+        return bool(result.no_capacity or result.in_use or result.failed)
 
     async def _finish(self) -> bool:
         """Look at ``tmp/`` and then at ``blobs/``: in this order, no write can pass unseen."""
@@ -244,7 +247,8 @@ class Drain:
         if not await self._is_space_freed():
             self._wait("the space of its removed files is not free yet")
             return False
-        self.progress.other_files, self.progress.other_paths = len(others), others[:MAX_PATHS]
+        self.progress.other_files = len(others)
+        self.progress.other_paths = others[:MAX_PATHS]
         self.progress.left_bytes = 0
         self._wait("")
         if not await self._route.disks.first.call(self._list_as_drained, listed):

@@ -31,7 +31,7 @@ from bleepstore_backend_local.disks.moving.open_files import (
     OpenFile,
     TargetFailed,
 )
-from bleepstore_backend_local.disks.moving.route import NoRoom, Route
+from bleepstore_backend_local.disks.moving.route import NoCapacity, Route
 
 PIECE = 16 * BLOCK
 """Bytes that one call reads or writes without clients: 1 MiB."""
@@ -47,7 +47,7 @@ class FileInUse(Exception):
     """A write of the blob has not ended. If it fails, it removes the file at the path that it wrote."""
 
 
-MOVE_ERRORS = (FileInUse, FileChanged, NoRoom, TargetFailed, StorageFault, OSError)
+MOVE_ERRORS = (FileInUse, FileChanged, NoCapacity, TargetFailed, StorageFault, OSError)
 
 
 def piece_size(pacer: Pacer) -> int:

@@ -14,7 +14,7 @@ from bleepstore_backend_local.disks.database_space import kept_for_database, nee
 from bleepstore_backend_local.disks.free_space import usage_of
 from bleepstore_backend_local.disks.moving.disk_content import stored_files
 from bleepstore_backend_local.disks.moving.file_move import MOVE_ERRORS, FileMove
-from bleepstore_backend_local.disks.moving.route import NoRoom, Route
+from bleepstore_backend_local.disks.moving.route import NoCapacity, Route
 
 SMALL = 64 * 1024 * 1024
 """Files up to this size move first. All writes are refused while a large one is copied."""
@@ -22,17 +22,17 @@ SMALL = 64 * 1024 * 1024
 log = logging.getLogger("bleepstore.local")
 
 
-def needs_relief(root: str, database: int | None) -> bool:
+def is_too_full(root: str, database: int | None) -> bool:
     """``database``: the file system of ``metadata.db``. Raises OSError."""
     usage = usage_of(root)
     return usage.free < needed_by_database(usage.size) and usage.file_system == database
 
 
-async def relieve(route: Route, pacer: Pacer) -> bool:
+async def free_database_space(route: Route, pacer: Pacer) -> bool:
     """Move files until the database has enough room. Returns whether it has."""
     root = route.source.root
     moved = 0
-    with contextlib.suppress(NoRoom, OSError, StorageFault):
+    with contextlib.suppress(NoCapacity, OSError, StorageFault):
         for largest in (SMALL, sys.maxsize):
             async for files in stored_files(route.source):
                 await route.choose(1)  # ends the search if all disks are full

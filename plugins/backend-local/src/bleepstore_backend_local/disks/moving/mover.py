@@ -1,4 +1,4 @@
-"""Runs the drains and the relief of a store. A lock lets only one process move files."""
+"""Runs the drains of a store, and frees space for its database. A lock lets only one process move files."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from bleepstore_backend_local.disks.disk_list import FIRST
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.drain_progress import read_progress, write_progress
 from bleepstore_backend_local.disks.moving.drain import Drain
-from bleepstore_backend_local.disks.moving.full_root_dir import needs_relief, relieve
+from bleepstore_backend_local.disks.moving.full_root_dir import free_database_space, is_too_full
 from bleepstore_backend_local.disks.moving.route import Route
 
 POLL_INTERVAL = 0.25
 """Seconds between two looks at the list of disks and at the free space."""
-RETRY_RELIEF = 2.0
-"""Seconds after which a relief that found too few files or too little room is tried again."""
+RETRY_FREEING = 2.0
+"""Seconds after which freeing space is tried again, if too few files could move."""
 REMOVAL_HANGS = "the removal of a file from another disk has not ended"
 END_REMOVAL = "Repair the disk that hangs, or restart the server. The drain then continues."
 
@@ -30,17 +30,17 @@ def unpaced() -> Pacer:
 
 class Mover:
     def __init__(self, disks: DiskSet, pacer: Pacer, database: int | None = None) -> None:
-        """``database``: the file system of ``metadata.db``, for the relief."""
+        """``database``: the file system of ``metadata.db``."""
         self._disks = disks
         self._pacer = pacer
         self._database = database
         self._drains: dict[str, asyncio.Task[None]] = {}
-        self._relief: asyncio.Task[None] | None = None
-        self._relief_due = 0.0
+        self._freeing: asyncio.Task[None] | None = None
+        self._freeing_due = 0.0
 
     def has_work(self) -> bool:
         """Raises OSError, StorageFault."""
-        return bool(self._draining()) or self._needs_relief()
+        return bool(self._draining()) or self._must_free_space()
 
     async def work(self) -> None:
         """Return when there is no more work. Call it under :func:`mover_lock`."""
@@ -67,23 +67,23 @@ class Mover:
             if disk_id not in self._drains or self._drains[disk_id].done():
                 drain = Drain(Route(self._disks, disk_id), self._pacer)
                 self._drains[disk_id] = asyncio.create_task(drain.run(), name=f"drain {disk_id}")
-        if (self._relief is None or self._relief.done()) and self._needs_relief():
-            self._relief = asyncio.create_task(self._relieve(), name="relief")
+        if (self._freeing is None or self._freeing.done()) and self._must_free_space():
+            self._freeing = asyncio.create_task(self._free_space(), name="relief")
         return self._running()
 
     def _running(self) -> list[asyncio.Task[None]]:
-        return [task for task in (*self._drains.values(), self._relief) if task and not task.done()]
+        return [task for task in (*self._drains.values(), self._freeing) if task and not task.done()]
 
     def _draining(self) -> list[str]:
         self._disks.refresh()
         return [disk.id for disk in self._disks.listed if disk.state == "draining"]
 
-    def _needs_relief(self) -> bool:
-        if self._disks.listed[0].state == "draining" or time.monotonic() < self._relief_due:
+    def _must_free_space(self) -> bool:
+        if self._disks.listed[0].state == "draining" or time.monotonic() < self._freeing_due:
             return False
-        return needs_relief(self._disks.first.root, self._database)
+        return is_too_full(self._disks.first.root, self._database)
 
-    async def _relieve(self) -> None:
+    async def _free_space(self) -> None:
         """It does not give way to clients, because their writes fail until it is done."""
-        if not await relieve(Route(self._disks, FIRST, is_relief=True), unpaced()):
-            self._relief_due = time.monotonic() + RETRY_RELIEF
+        if not await free_database_space(Route(self._disks, FIRST, is_for_database=True), unpaced()):
+            self._freeing_due = time.monotonic() + RETRY_FREEING

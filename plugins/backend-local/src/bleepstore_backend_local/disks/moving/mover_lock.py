@@ -18,7 +18,7 @@ _taken: set[str] = set()
 
 
 class _Lock:
-    """It is on the folder ``journal``, because a full disk may have no room for a new file."""
+    """It is on the folder ``journal``, because a full disk may have no free space for a new file."""
 
     def __init__(self, root: Path | str) -> None:
         self._path = f"{root}/journal"

@@ -113,7 +113,8 @@ class OpenFile:
     def read(self, at: int, length: int) -> bytes:
         """Read and check the next piece, which has whole blocks. It does not stay in the page cache."""
         if at == 0:
-            self.checksum, self.is_intact = 0, self._read_trailer()
+            self.is_intact = self._read_trailer()
+            self.checksum = 0
         data = os.pread(self._file, length, at)
         if len(data) != min(length, self.size - at):
             raise OSError(errno.EIO, "its size has changed")

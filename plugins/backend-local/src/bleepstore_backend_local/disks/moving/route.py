@@ -19,20 +19,20 @@ BATCH_INODES = 1024
 """A disk with fewer free inodes takes no batches, because they could use the inodes of the database."""
 
 
-class NoRoom(Exception):
+class NoCapacity(Exception):
     """No active disk can take a file now. The text says why."""
 
 
 class Route:
     """Files move off a draining disk, or off ``root_dir``, to the other active disks."""
 
-    def __init__(self, disks: DiskSet, disk_id: str, *, is_relief: bool = False) -> None:
-        """``is_relief``: the source is ``root_dir``, and need not be draining."""
+    def __init__(self, disks: DiskSet, disk_id: str, *, is_for_database: bool = False) -> None:
+        """``is_for_database``: the source is ``root_dir``, and need not be draining."""
         self.disks = disks
         self.id = disk_id
         further = {disk.id: disk for disk in disks.further}
         self.source: BlobFolder = disks.first if disk_id == FIRST else further[disk_id]
-        self._is_relief = is_relief
+        self._is_for_database = is_for_database
 
     def targets(self) -> Sequence[BlobFolder]:
         """The other active disks, also missing ones."""
@@ -46,28 +46,28 @@ class Route:
         """Whether files may leave the source, by the present list. Raises StorageFault."""
         self.disks.refresh()
         is_draining = any(disk.id == self.id and disk.state == "draining" for disk in self.disks.listed)
-        return self.has_source() and (is_draining or self._is_relief)
+        return self.has_source() and (is_draining or self._is_for_database)
 
     def leads_to(self, target: BlobFolder) -> bool:
         """Raises StorageFault."""
         return self.is_open() and target in self.targets()
 
     async def choose(self, size: int) -> BlobFolder:
-        """The least full disk with room for a file. Raises NoRoom, StorageFault."""
+        """The least full disk with enough free space for a file. Raises NoCapacity, StorageFault."""
         try:
             return await choose_target(self.disks, size, [self.source])
         except OutOfSpace as fault:
-            raise NoRoom(f"no other disk has room for a file of {format_bytes(size)}") from fault
+            raise NoCapacity(f"no other disk has room for a file of {format_bytes(size)}") from fault
         except DiskMissing as fault:
-            raise NoRoom(str(fault)) from fault
+            raise NoCapacity(str(fault)) from fault
 
     @contextlib.asynccontextmanager
     async def target_for(self, size: int, files: int) -> AsyncIterator[BlobFolder]:
-        """:meth:`choose` for files with this total size. Other writes leave the room during the block."""
+        """Choose a disk for files with this total size, and reserve that space during the block."""
         size += (files - 1) * BLOCK
         space = self.disks.spaces[await self.choose(size)]
         if files > 1 and space.usage and space.usage.free_inodes < BATCH_INODES:
-            raise NoRoom(f"the disk {space.disk.root} has too few inodes for a batch")
+            raise NoCapacity(f"the disk {space.disk.root} has too few inodes for a batch")
         space.promised += size
         try:
             yield space.disk

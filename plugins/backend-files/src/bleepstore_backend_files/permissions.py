@@ -28,14 +28,14 @@ def current_umask() -> int:
 
 
 def as_draft(draft: int) -> None:
-    """Take a draft back: the rights of a write-protected file do not let its attributes be changed."""
+    """Take a draft back: the permissions of a write-protected file do not let its attributes be changed."""
     _set_owner(draft, os.geteuid(), -1)
     with contextlib.suppress(OSError):
         os.fchmod(draft, 0o600)
 
 
 def as_new_file(draft: int, folder: int, umask: int) -> None:
-    """The rights of a file that is created in this folder: see acl(5), "Object creation and default ACLs"."""
+    """The permissions of a new file in this folder: see acl(5), "Object creation and default ACLs"."""
     parent = os.fstat(folder)
     inherits_group = parent.st_mode & stat.S_ISGID or sys.platform != "linux"
     # The draft may have got the owner of a file that is gone.
@@ -47,7 +47,7 @@ def as_new_file(draft: int, folder: int, umask: int) -> None:
 
 
 def as_replaced_file(draft: int, folder: int, name: str, old: os.stat_result) -> None:
-    """The rights of the file that the draft replaces, except setuid and setgid."""
+    """The permissions of the file that the draft replaces, except setuid and setgid."""
     _set_owner(draft, os.geteuid(), old.st_gid)
     acl = nfs_acl = None
     with contextlib.suppress(OSError):

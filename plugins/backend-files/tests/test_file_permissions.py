@@ -6,7 +6,7 @@ import struct
 
 import pytest
 from bleepstore_backend_files import attributes
-from bleepstore_backend_files.rights import ACL, DEFAULT_ACL
+from bleepstore_backend_files.permissions import ACL, DEFAULT_ACL
 
 pytestmark = pytest.mark.anyio
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="files of another user need root")
