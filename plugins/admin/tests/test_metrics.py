@@ -21,7 +21,7 @@ from bleepstore.secret import Secret
 from bleepstore.settings import BucketSettings, MetadataSettings, MetricsSettings, Settings
 from bleepstore.xml.configuration_set import METRICS, dump
 from bleepstore_admin.metrics import counters
-from bleepstore_admin.metrics.disk_metrics import disk_families
+from bleepstore_admin.metrics.prometheus import disk_families
 
 from tests.support.stored_snapshots import on_store
 

@@ -57,7 +57,7 @@ BUILT_AT_RUN_TIME = {
     "bleepstore.s3.control:_job_row",
     "bleepstore_console.policies.explanations:_deciding_line",
     "bleepstore_features.jobs.operations.calls:_row",
-    "bleepstore_minio_compat.admin.other_calls:not_implemented",
+    "bleepstore_minio_compat.admin.admin_api:_not_implemented",
 }
 STARS = "*a*a*a*a*b*"
 

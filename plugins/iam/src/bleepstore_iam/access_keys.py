@@ -31,7 +31,7 @@ STATUSES = {"Active": True, "Inactive": False}
 
 async def create_access_key(call: Call) -> Result:
     """CreateAccessKey. No later reply contains the secret key."""
-    return _add_key(call, await _user_with_room(call, MAX_ACCESS_KEYS), _new_key(call, new_id("AKIA")))
+    return _add_key(call, await _user_below_key_limit(call, MAX_ACCESS_KEYS), _new_key(call, new_id("AKIA")))
 
 
 async def add_access_key(call: Call) -> Result:
@@ -43,7 +43,7 @@ async def add_access_key(call: Call) -> Result:
     key.expires = _expiration(call)
     key.policy = read_document(call) if "PolicyDocument" in call.parameters else ""
     _set_labels(call, key)
-    user = await _user_with_room(call, MAX_ADDED_KEYS)
+    user = await _user_below_key_limit(call, MAX_ADDED_KEYS)
     _check_policy_sizes([*user.keys, key])
     is_of_account = call.x.services.accounts.credentials(key.id) is not None
     if is_of_account or await call.body(key_document(key.id)) is not None:
@@ -114,7 +114,7 @@ def _check_policy_sizes(keys: Sequence[KeyRecord]) -> None:
         raise IamError("LimitExceeded", text)
 
 
-async def _user_with_room(call: Call, limit: int) -> UserRecord:
+async def _user_below_key_limit(call: Call, limit: int) -> UserRecord:
     """The user of a call, if it has fewer keys than ``limit``. Raises IamError LimitExceeded."""
     user = await call.change(UserRecord, call.user_name)
     if len(user.keys) >= limit:

@@ -7,12 +7,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import product
+from typing import NamedTuple
 
 from bleepstore.access import Decision
 from bleepstore.auth.policies.decision import RefusedAccess, decide_by_policies
 from bleepstore.auth.policy_terms import RESOURCE_TAG, request_tag_facts
 from bleepstore.auth.refusal_reasons import caller_name, keep_evidence
-from bleepstore.auth.users.iam_records import GroupRecord, Named, PolicyRecord, UserRecord, attached_arn
+from bleepstore.auth.users.iam_records import (
+    Entity,
+    GroupRecord,
+    Named,
+    PolicyRecord,
+    UserRecord,
+    attached_arn,
+)
 from bleepstore.exchange import Access
 from bleepstore.turns import in_turns
 
@@ -28,7 +36,7 @@ from bleepstore_iam.call import Call
 from bleepstore_iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore_iam.iam_errors import IamError
 from bleepstore_iam.iam_tags import MAX_TAGS, requested_tags
-from bleepstore_iam.purged_parts import PURGES, removals
+from bleepstore_iam.users import groups_of
 
 ON_CALLER = frozenset(
     {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
@@ -84,7 +92,7 @@ async def authorize(call: Call) -> None:
         decision = await decide_by_policies(access, resource)
         if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
             raise _denied(call, action, resource, access.rule, facts)
-    if operation.name in PURGES:
+    if operation.name in _PURGES:
         await _authorize_removals(call, facts)
 
 
@@ -100,7 +108,7 @@ def _check_lengths(call: Call, tags: dict[str, str | None]) -> None:
 async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
     """They need no allow. An explicit deny of one refuses the call."""
     x = call.x
-    async for action, resource, policy in in_turns(await removals(call)):
+    async for action, resource, policy in in_turns(await _removals(call)):
         permission = replace(x.operation.permission, action=action)
         known = {} if action == "iam:RemoveUserFromGroup" else {**facts, POLICY: policy}
         access = Access(identity=x.identity, permission=permission, exchange=x, facts=known)
@@ -189,3 +197,37 @@ def _facts(call: Call, found: Named | None) -> dict[str, str | None]:
     elif isinstance(found, UserRecord) and found.boundary:
         facts[BOUNDARY] = attached_arn(found.boundary)
     return facts
+
+
+# --- the actions of AWS whose work PurgeUser and PurgeGroup do ------------------------------------
+# At AWS, a deny of one of these actions also prevents the deletion of the user or group. So it refuses these
+# calls.
+
+_PURGES: dict[str, type[Entity]] = {"PurgeUser": UserRecord, "PurgeGroup": GroupRecord}
+
+
+class _Removal(NamedTuple):
+    action: str
+    resource: str
+    policy: str | None = None
+    """The ARN of the managed policy that is detached."""
+
+
+async def _removals(call: Call) -> list[_Removal]:
+    """What a call of :data:`_PURGES` removes besides its user or group. Raises IamError ValidationError."""
+    kind = _PURGES[call.x.operation.name]
+    title = kind.kind.title()
+    number = call.account.number
+    entity = await call.find(kind, call.parameter(f"{title}Name"))
+    if entity is None:
+        return []
+    arn = entity.arn(number)
+    removals = [_Removal(f"iam:Detach{title}Policy", arn, attached_arn(item)) for item in entity.attached]
+    if entity.policies:
+        removals.append(_Removal(f"iam:Delete{title}Policy", arn))
+    if isinstance(entity, UserRecord):
+        if entity.keys:
+            removals.append(_Removal("iam:DeleteAccessKey", arn))
+        groups = await groups_of(call, entity)
+        removals += [_Removal("iam:RemoveUserFromGroup", group.arn(number)) for group in groups]
+    return removals

@@ -6,11 +6,13 @@ model.
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from bleepstore.access import Session
 from bleepstore.auth.policies.policy_language import read_root
 from bleepstore.auth.policies.user_policy import check_user_policy, read_user_policy
+from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.refusal_reasons import caller_arn
 from bleepstore.auth.users.attached_policies import BuiltInPolicy
 from bleepstore.auth.users.permanent_keys import find_permanent_key
@@ -21,7 +23,6 @@ from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
 from bleepstore.user_input.byte_order_marks import without_mark
 
 from bleepstore_iam.call import Action, Call, Result
-from bleepstore_iam.catalog_policies import adapted
 from bleepstore_iam.iam_errors import IamError
 from bleepstore_iam.managed_policies import policy_with_arn
 
@@ -139,7 +140,7 @@ def _policy(call: Call) -> str:
         raise IamError(
             "MalformedPolicyDocument", "The policy has an escape that is not a character."
         ) from None
-    policy = compact(adapted(read_root(policy.encode())))
+    policy = compact(_adapted_policy(read_root(policy.encode())))
     if (dialect := call.x.services.dialect) is None:
         check_user_policy(policy)
     else:
@@ -177,3 +178,40 @@ ACTIONS: dict[str, Action] = {
     "GetSessionToken": get_session_token,
     "GetFederationToken": get_federation_token,
 }
+
+
+# --- session policies from table catalogs ---------------------------------------------------------
+# No adaptation adds a permission. Stored policies are not adapted, because earlier releases must read them in
+# the same way.
+
+_PLACEHOLDERS = (
+    {"Effect": "Allow", "Action": ["s3:GetObject", "s3:GetObjectVersion"]},
+    {"Effect": "Allow", "Action": "s3:ListBucket"},
+)
+"""Polaris and Gravitino send these statements without a resource if there is no location to give access to.
+Any other statement without a resource is a mistake."""
+_NO_RESOURCE = "arn:aws:none:::none"
+_OTHER_PARTITION = re.compile(r"\Aarn:aws-[a-z-]+:s3:::")
+
+
+def _adapted_policy(root: dict[str, Any]) -> dict[str, Any]:
+    """The JSON object of a session policy as it is evaluated. It is not checked yet."""
+    statements = root.get("Statement")
+    if isinstance(statements, list):
+        return {**root, "Statement": list(map(_adapted_statement, statements))}
+    return {**root, "Statement": _adapted_statement(statements)} if statements else root
+
+
+def _adapted_statement(statement: Any) -> Any:
+    if not isinstance(statement, dict):
+        return statement
+    if statement in _PLACEHOLDERS:
+        return {**statement, "Resource": _NO_RESOURCE}
+    # Catalogs take the partition from the ARN of the role. Resources that a statement protects must be
+    # protected here, whatever their partition is.
+    element = "Resource" if statement.get("Effect") == "Deny" else "NotResource"
+    if element not in statement:
+        return statement
+    resources = statement[element] if isinstance(statement[element], list) else [statement[element]]
+    local = [_OTHER_PARTITION.sub(ARN, arn) if isinstance(arn, str) else arn for arn in resources]
+    return statement if local == resources else {**statement, element: local}

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 from bleepstore_minio_compat.volume.format import UnreadableError, Version
 from bleepstore_minio_compat.volume.format.bucket_metadata import parse_bucket
-from bleepstore_minio_compat.volume.format.format_json import require_single_drive
 from bleepstore_minio_compat.volume.format.plain_objects import parse_fs_json
+from bleepstore_minio_compat.volume.format.reader import require_single_drive
 
 WORDS = (
     *(b"\xc0", b"\xc3", b"\x90", b"\x80", b"\xc4\x00", b"\xc7\x0c\x05", b"\xd6\xff", b"\xdd\xff\xff\xff\xff"),

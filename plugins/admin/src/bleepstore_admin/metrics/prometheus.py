@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate
 from operator import attrgetter
 from types import SimpleNamespace
-from typing import TypeAlias
+from typing import TypeAlias, get_args
 
 from bleepstore import __version__
 from bleepstore.exchange import Services
@@ -23,7 +23,8 @@ from bleepstore.monitoring.metric_registry import DAMAGED_READS
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.problems import NodeStatus
 from bleepstore.shares import even_part
-from bleepstore.storage import StorageBackend, StorageFault
+from bleepstore.storage import DiskState, DiskStatus, StorageBackend, StorageFault
+from bleepstore.terminal import printable
 
 from bleepstore_admin.metrics import filter_counts
 from bleepstore_admin.metrics.counters import (
@@ -35,7 +36,6 @@ from bleepstore_admin.metrics.counters import (
     RequestCounters,
     Totals,
 )
-from bleepstore_admin.metrics.disk_metrics import disk_families
 from bleepstore_admin.metrics.filter_counts import FilterCounts
 from bleepstore_admin.metrics.plugin_metrics import with_plugin_families
 from bleepstore_admin.protection import protection_families, protection_of
@@ -215,3 +215,40 @@ def _filtered_requests(filtered: filter_counts.Counts) -> Iterator[MetricFamily]
         ("filter_sent_bytes", "Bytes sent in the bodies of their responses.", filter_counts.SENT),
     ):
         yield _counter(name, text, ["bucket", "filter"], [(key, row[field]) for key, row in filtered.items()])
+
+
+# --- each disk, if the backend has several --------------------------------------------------------
+
+
+def disk_families(disks: Sequence[DiskStatus]) -> Iterator[MetricFamily]:
+    """A value that is unknown has no sample: a size of 0 would look like a full disk."""
+    measured = [disk for disk in disks if disk.size]
+    yield _disk_gauge(
+        "size_bytes", "Size of the file system of a disk.", [(disk, disk.size) for disk in measured]
+    )
+    yield _disk_gauge("free_bytes", "Free bytes on a disk.", [(disk, disk.free) for disk in measured])
+    yield _disk_gauge(
+        "present",
+        "1 if a disk can be read, 0 if it is missing. Drained disks are left out.",
+        [(disk, int(not disk.fault)) for disk in disks if disk.state != "drained"],
+    )
+    yield _disk_gauge(
+        "drain_progress_ratio",
+        "Completed part of the drain of a disk, from 0 to 1.",
+        [(disk, disk.progress) for disk in disks if disk.state == "draining" and disk.progress is not None],
+    )
+    yield MetricFamily(
+        name="bleepstore_disk_state",
+        help="1 for the state of a disk, 0 for the other states.",
+        labels=("path", "state"),
+        samples=[
+            ((printable(disk.path), state), int(disk.state == state))
+            for disk in disks
+            for state in get_args(DiskState)
+        ],
+    )
+
+
+def _disk_gauge(name: str, text: str, values: Sequence[tuple[DiskStatus, float]]) -> MetricFamily:
+    samples = [((printable(disk.path),), value) for disk, value in values]
+    return MetricFamily(name=f"bleepstore_disk_{name}", help=text, labels=("path",), samples=samples)

@@ -11,7 +11,7 @@ from bleepstore.exchange import Exchange
 from bleepstore.terminal import format_time
 
 from bleepstore_admin.tracing.cause_text import Cause, listed
-from bleepstore_admin.tracing.missing_permission import missing_right
+from bleepstore_admin.tracing.missing_permission import missing_permission
 
 _MISSING = {"": "", "the object does not exist, and ": "object", "the source does not exist, and ": "source"}
 """The object that does not exist, by the words before the rule in ``Exchange.refusal``."""
@@ -63,12 +63,12 @@ def denial_cause(x: Exchange) -> Cause:
         and evidence.permission.action == "s3:BypassGovernanceRetention"
         and reason == f"{_RETENTION}GOVERNANCE"
     ):
-        return missing_right(x, evidence, start=_GOVERNANCE)
+        return missing_permission(x, evidence, start=_GOVERNANCE)
     # An earlier question, whose refusal did not end the request, has also left evidence.
     if isinstance(evidence, RefusedAccess) and reason.endswith(evidence.rule):
         missing = _MISSING.get(reason.removesuffix(evidence.rule))
         if missing is not None:
-            return missing_right(x, evidence, missing)
+            return missing_permission(x, evidence, missing)
     return Cause.of(_other_cause(x, reason, evidence if isinstance(evidence, Mapping) else {}))
 
 
@@ -76,7 +76,7 @@ def batch_delete_cause(x: Exchange) -> Cause:
     """The cause for the last denied key of a successful DeleteObjects, or else the counts of its errors."""
     evidence = evidence_of(x)
     if isinstance(evidence, RefusedAccess) and evidence.permission is x.operation.permission:
-        return missing_right(x, evidence)
+        return missing_permission(x, evidence)
     errors = Counter(error for _, _, error in x.deletions if error)
     if not errors:
         return Cause.of("")

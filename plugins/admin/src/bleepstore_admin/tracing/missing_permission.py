@@ -17,10 +17,10 @@ from bleepstore.exchange import Access, Exchange
 from bleepstore.http.address import parse_copy_source
 
 from bleepstore_admin.tracing.cause_text import Cause, command, joined, listed, plain, quoted
-from bleepstore_admin.tracing.narrowest_permission import named_right, narrowest_right
+from bleepstore_admin.tracing.narrowest_permission import named_permission, narrowest_permission
 from bleepstore_admin.tracing.nearest_permission import (
     LISTINGS,
-    nearest_rights,
+    nearest_permissions,
     requested_prefix,
     statements_about,
 )
@@ -35,7 +35,7 @@ _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutO
 """Actions that ``admin explain`` knows, besides those of operations."""
 
 
-def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start: str = "") -> Cause:
+def missing_permission(x: Exchange, refused: RefusedAccess, missing: str = "", start: str = "") -> Cause:
     """Values of conditions count as metadata. ``missing`` names the object, if it does not exist.
 
     ``start`` is a sentence that comes first.
@@ -49,7 +49,7 @@ def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start:
     first = _lack(probes, actions) + _reason(refused.rule)
     with_values, without_values = _condition(probes, actions[0], denial[1] if denial else None)
     remedy = _remedy(probes, refused.rule, actions, holders, has_condition=bool(with_values))
-    rights, change = nearest_rights(probes)
+    rights, change = nearest_permissions(probes)
     nearest = f"{_caller(x.identity)} {'; it also '.join(rights)}." if rights else ""
     source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
     remedies = list(dict.fromkeys((change or remedy, source_remedy)))
@@ -127,7 +127,7 @@ def _lack(probes: Probes, actions: list[str]) -> str:
         detail = f", with the prefix {quoted(prefix)}" if prefix else ", with no prefix"
     elif x.operation.source is not None and access.permission.action.startswith("s3:GetObject"):
         detail = ", the source of the copy"
-    return f"{_caller(access.identity)} lacks {named_right(probes, actions)}{detail}."
+    return f"{_caller(access.identity)} lacks {named_permission(probes, actions)}{detail}."
 
 
 def _says_nothing(rule: str) -> bool:
@@ -204,7 +204,7 @@ def _sentences(subject: str, condition: Condition, access: Access) -> tuple[str,
 
 def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *, has_condition: bool) -> str:
     access = probes.access
-    wanted = narrowest_right(probes, actions)
+    wanted = narrowest_permission(probes, actions)
     if _DENY.fullmatch(rule):
         change = "the request or " if has_condition else ""
         return f"No allow overrides a deny: change {change}the rule that denies it."

@@ -21,7 +21,7 @@ _EXISTENCE_CHECKS = ("HeadBucket", "HeadObject", "GetObject")
 _NOT_SHOWN = "(it cannot be shown exactly; write each *, ? and $ in it as ${*}, ${?} and ${$})"
 
 
-def named_right(probes: Probes, actions: list[str]) -> str:
+def named_permission(probes: Probes, actions: list[str]) -> str:
     """The actions and their resource, which may be shortened."""
     name, wildcard = probes.needed_resource
     # A secret is recognized by the ? before it, so it is removed first.
@@ -29,7 +29,7 @@ def named_right(probes: Probes, actions: list[str]) -> str:
     return f"{plain(' and '.join(actions))} on {quoted(resource)}"
 
 
-def narrowest_right(probes: Probes, actions: list[str]) -> str:
+def narrowest_permission(probes: Probes, actions: list[str]) -> str:
     """The right to propose. The words "in a policy" follow it."""
     access = probes.access
     resource = _exactly(*probes.needed_resource) or f"the requested resource {_NOT_SHOWN}"

@@ -59,7 +59,7 @@ def statements_about(access: Access, action: str, policies: Iterable[Policy | No
             yield statement
 
 
-def nearest_rights(probes: Probes) -> tuple[list[str], str]:
+def nearest_permissions(probes: Probes) -> tuple[list[str], str]:
     """Phrases such as "may list `a/`, and asked for `a`": the action elsewhere, and another action here.
 
     The second result is a sentence with a small change that makes the request fit, if there is one.
@@ -76,7 +76,7 @@ def nearest_rights(probes: Probes) -> tuple[list[str], str]:
     if has_places and (place := _nearest_place(probes, access, _name(access))):
         phrases.append(f"may {_right(access, place)}, and asked for {_request(access, place)}")
         change = _small_change(probes, place)
-    return [*phrases, here] if here else phrases or _any_right(probes), change
+    return [*phrases, here] if here else phrases or _any_permission(probes), change
 
 
 def _small_change(probes: Probes, place: _Place) -> str:
@@ -118,7 +118,7 @@ def _other_action(probes: Probes) -> str:
     return ""
 
 
-def _any_right(probes: Probes) -> list[str]:
+def _any_permission(probes: Probes) -> list[str]:
     """The nearest place for a usual action other than the refused one."""
     access = probes.access
     for permission in _USUAL.values():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from functools import partial
 from typing import Any
 
@@ -15,9 +16,8 @@ from bleepstore_minio_compat.admin import group_calls, info_calls, service_accou
 from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
 from bleepstore_minio_compat.admin.body_encryption import KeyDerivation
 from bleepstore_minio_compat.admin.minio_errors import MinioError, with_document
-from bleepstore_minio_compat.admin.other_calls import not_implemented
 from bleepstore_minio_compat.admin.policies import attachment_calls, policy_calls
-from bleepstore_minio_compat.admin.policies.call_rights import with_admin_rights
+from bleepstore_minio_compat.admin.policies.call_permissions import with_admin_permissions
 
 PREFIX = "/minio/admin/v3/"
 BUCKET_IN_THE_WAY = (
@@ -45,7 +45,7 @@ class MinioAdminApi(SignedApi):
         """Raises MinioError for a call that this server does not have."""
         call = self._calls.get((x.method, x.raw_path))
         if call is None:
-            raise not_implemented(x.raw_path)
+            raise _not_implemented(x.raw_path)
         return Operation(
             name=call.name,
             method=call.method,
@@ -80,5 +80,46 @@ class MinioAdminApi(SignedApi):
 async def _run(call: AdminCall, request: Request, iam: Iam) -> Any:
     dialect = request.x.services.dialect
     if dialect is not None and dialect.name == "minio":
-        iam = await with_admin_rights(request.x, iam)
+        iam = await with_admin_permissions(request.x, iam)
     return await call.handler(request, iam)
+
+
+# --- calls that BleepStore does not have, and its own way to do their jobs ------------------------
+
+_REMEDIES = {
+    "trace|top/": "Use `bleepstore trace` or `bleepstore admin requests`.",
+    "log": "Read the server's standard error, and set its level with `bleepstore admin log-level`.",
+    ".*-bucket-quota": "Use `bleepstore admin quota`.",
+    "accountinfo|storageinfo": "Use `bleepstore admin usage`.",
+    # The body with the name of the subsystem is encrypted, and webhooks are the common case.
+    "set-config-kv": (
+        "For notify_webhook:NAME, start the server with MINIO_NOTIFY_WEBHOOK_ENABLE_NAME=on and "
+        "MINIO_NOTIFY_WEBHOOK_ENDPOINT_NAME=URL, and optionally MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_NAME. "
+        "For other settings, edit the configuration file."
+    ),
+    "(.*-)?config": "Edit the configuration file. `bleepstore admin configuration` shows the settings.",
+    "service": "Restart or stop the process with the program that started it, such as Docker or systemd.",
+    "update": "Install the new release, and restart the server.",
+    "(background-)?heal": "Use `bleepstore scrub`.",
+    "metrics|prometheus": "Use `bleepstore admin tasks`. Prometheus reads /_bleepstore/metrics.",
+    "healthinfo|obdinfo|inspect|profil|speedtest": "Use `bleepstore status` and `bleepstore admin server`.",
+    "kms": "Use `bleepstore key`.",
+    "site-replication|replication|.*-remote-target": "Use `bleepstore replication`.",
+    "pools|rebalance": "Use `bleepstore cluster`.",
+    ".*-jobs?$": "Use `bleepstore batch`.",
+    "export-": "Use `bleepstore backup`.",
+    "import-": "Use `bleepstore restore`.",
+    "idp|temporary-account-info|revoke-tokens": "Use `bleepstore user`.",
+    "tier": "BleepStore has no remote tiers. `bleepstore replication` copies objects to another server.",
+}
+"""The remedies, by a pattern for the beginning of the path after the version."""
+
+
+def _not_implemented(path: str) -> MinioError:
+    """The error for a path below ``/minio/admin/`` without a call."""
+    version, _, name = path.removeprefix("/minio/admin/")[:100].partition("/")
+    if version != "v3":
+        return MinioError("XMinioAdminVersionMismatch")  # newer clients then repeat the call with v3
+    remedies = (remedy for pattern, remedy in _REMEDIES.items() if re.match(pattern, name))
+    remedy = next(remedies, "See `bleepstore admin --help`.")
+    return MinioError("NotImplemented", f"BleepStore does not have MinIO's admin call {name}. {remedy}")

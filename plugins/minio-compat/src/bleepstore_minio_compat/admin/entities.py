@@ -64,7 +64,7 @@ async def keys_of(iam: Iam, user: str) -> dict[str, Json]:
     return {key["AccessKeyId"]: key for key in keys}
 
 
-async def with_own_rights(request: Request, iam: Iam) -> Iam:
+async def with_own_permissions(request: Request, iam: Iam) -> Iam:
     """A user of MinIO may manage its own keys unless a policy denies it. Other users get no such right."""
     user = request.x.identity.user
     own = iam.with_own_keys()

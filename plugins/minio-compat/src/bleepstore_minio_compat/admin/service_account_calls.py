@@ -15,7 +15,7 @@ from bleepstore_minio_compat.admin.entities import (
     is_enabled,
     keys_of,
     parent_of,
-    with_own_rights,
+    with_own_permissions,
 )
 from bleepstore_minio_compat.admin.minio_errors import (
     MinioError,
@@ -38,7 +38,7 @@ _TEXTS = {"secretKey": "SecretAccessKey", "name": "Name", "description": "Descri
 
 async def add_service_account(request: Request, iam: Iam) -> Json:
     """Add a key. Adding a chosen key pair again sets its other values, so that scripts can run again."""
-    iam = await with_own_rights(request, iam)
+    iam = await with_own_permissions(request, iam)
     await _authorize_for_any_user(iam)
     content = await request.decrypted()
     holder = holder_of(request, member(content, "targetUser", str))
@@ -75,7 +75,7 @@ async def update_service_account(request: Request, iam: Iam) -> None:
 
 
 async def delete_service_account(request: Request, iam: Iam) -> None:
-    iam = await with_own_rights(request, iam)
+    iam = await with_own_permissions(request, iam)
     key = await _find(request, iam)
     await iam.call("DeleteAccessKey", UserName=key["UserName"], AccessKeyId=key["AccessKeyId"])
 
@@ -130,7 +130,7 @@ def _policy_of(key: Json) -> str:
 
 
 async def service_account_info(request: Request, iam: Iam) -> Json:
-    key = await _find(request, await with_own_rights(request, iam))
+    key = await _find(request, await with_own_permissions(request, iam))
     info = {
         **_describe(request, key),
         "policy": shown_policy(_policy_of(key)),
@@ -145,12 +145,12 @@ async def service_account_info(request: Request, iam: Iam) -> Json:
 async def list_service_accounts(request: Request, iam: Iam) -> Json:
     """A user that does not exist has none, as in MinIO."""
     holder = holder_of(request, request.x.query.get("user", ""))
-    return {"accounts": await _accounts(request, await with_own_rights(request, iam), holder)}
+    return {"accounts": await _accounts(request, await with_own_permissions(request, iam), holder)}
 
 
 async def list_access_keys(request: Request, iam: Iam) -> Json:
     """The service accounts of the named users, of all users, or of the caller. Sessions are not stored."""
-    query, iam = request.x.query, await with_own_rights(request, iam)
+    query, iam = request.x.query, await with_own_permissions(request, iam)
     names = parse_qs(request.x.raw_query).get("users", [""])
     if query.get("all") == "true":
         names = [ROOT_HOLDER, *await _all_users(iam)]

@@ -15,7 +15,7 @@ from bleepstore_minio_compat.admin.entities import (
     keys_of,
     policy_names,
     root_name,
-    with_own_rights,
+    with_own_permissions,
 )
 from bleepstore_minio_compat.admin.minio_errors import MinioError, ignored, translated
 
@@ -28,7 +28,7 @@ async def add_user(request: Request, iam: Iam) -> None:
     identity = request.x.identity
     check_name(name, "user", "XMinioAdminInvalidAccessKey")
     if identity.user is not None and identity.user.name == identity.access_key == name:
-        iam = await with_own_rights(request, iam)
+        iam = await with_own_permissions(request, iam)
     else:
         with ignored("EntityAlreadyExists"):
             await iam.call("CreateUser", UserName=name)
@@ -59,7 +59,7 @@ async def list_users(request: Request, iam: Iam) -> Json:
 
 
 async def user_info(request: Request, iam: Iam) -> Json:
-    iam = await with_own_rights(request, iam)
+    iam = await with_own_permissions(request, iam)
     with translated(NoSuchEntity="XMinioAdminNoSuchUser", ValidationError="XMinioAdminNoSuchUser"):
         return await _describe(
             iam, (await iam.call("GetUser", UserName=request.parameter("accessKey")))["User"]

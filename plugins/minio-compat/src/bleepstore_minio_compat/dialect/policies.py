@@ -118,7 +118,7 @@ def _of_user(elements: Statement) -> Iterator[Statement]:
 
 
 def _allowed_with(of_admin: list[str]) -> list[str]:
-    """``call_rights.py`` gives the rights of IAM for single actions. Other patterns give nothing."""
+    """``call_permissions.py`` gives the rights of IAM for single actions. Other patterns give nothing."""
     if "admin:*" in of_admin:
         return ["admin:*", *ALL]
     named = [action for action in of_admin if action.removeprefix("admin:").isalnum()]

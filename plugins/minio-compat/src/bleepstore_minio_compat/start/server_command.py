@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
+import shlex
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from dataclasses import replace
@@ -11,13 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.backups.needed_files import KEY_FILE_INSIDE
+from bleepstore.interprocess import system
 from bleepstore.serving import Launcher, Sources, run_server
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.unused_store import configured_buckets
+from bleepstore.sqlite.unused_store import configured_buckets, lock_path
 from bleepstore.terminal import DONE, print_result
 
 from bleepstore_minio_compat import FOLDERS, SOURCE
-from bleepstore_minio_compat.start import certificates, image_users
+from bleepstore_minio_compat.start import certificates
 from bleepstore_minio_compat.start.bitnami import Bitnami
 from bleepstore_minio_compat.start.bucket_folders import DATABASE, BucketFolders
 from bleepstore_minio_compat.start.command_line import (
@@ -57,7 +60,7 @@ def run(options: Namespace) -> int:
     try:
         return run_server(Server(command_line))
     except ConfigError as error:
-        error.args = (image_users.with_other_image(str(error)),)
+        error.args = (_with_other_image(str(error)),)
         raise
 
 
@@ -174,7 +177,7 @@ class Server(Launcher):
                 settings.auth.key_file,
             )
         self._folders.starting()
-        image_users.take_over(self._directory / DATABASE)
+        _take_over(self._directory / DATABASE)
 
     def ready(self, settings: Settings, banner: Sequence[str]) -> None:
         self._folders.ready()
@@ -189,3 +192,36 @@ def _address_settings(address: str, source: str) -> dict[str, Any]:
     """An address without a host leaves ``server.host`` as it is configured. Raises CommandFailed."""
     host, port = host_and_port(address, source)
     return {"server.port": port, **({"server.host": host} if host else {})}
+
+
+# --- the users of the two images ------------------------------------------------------------------
+# The two targets of the Dockerfile have different users, and either can get the volume of the other.
+
+_DEFAULT_USER = 10001
+"""The user of the default target. The target ``minio`` runs as root."""
+
+
+def _with_other_image(message: str) -> str:
+    """Adds a further remedy if the message says that the default image cannot write its volume."""
+    if f"Permission denied for the user {_DEFAULT_USER}:" not in message:
+        return message
+    return f"{message}; or use the image bleepstore:minio, which runs as root: see {PAGE}#change-one-line"
+
+
+def _take_over(database: Path) -> None:
+    """If root starts on a store of the default image, make root the owner of its database and its lock.
+
+    The default image cannot read the files that root writes. It now refuses to start and prints the remedy,
+    instead of failing for single objects. Commands compare their user with the owner of the lock.
+    """
+    with contextlib.suppress(OSError):  # a new store, or a file system with fixed owners
+        if not system.is_root() or database.lstat().st_uid != _DEFAULT_USER:
+            return
+        for path in (database, lock_path(database)):
+            os.chown(path, 0, -1, follow_symlinks=False)
+        log.warning(
+            "this store belonged to the user %d and now belongs to root; to return to the default image, "
+            "first run `chown -R %d:%d %s`",
+            *(_DEFAULT_USER,) * 3,
+            shlex.quote(str(database.parent)),
+        )

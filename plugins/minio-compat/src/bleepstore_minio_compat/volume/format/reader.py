@@ -1,18 +1,25 @@
 """The volume as a whole."""
 
+import json
 import stat
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from bleepstore_minio_compat.volume.format import format_json, object_folders, plain_objects, version_bytes
+from bleepstore_minio_compat.volume.format import object_folders, plain_objects, version_bytes
 from bleepstore_minio_compat.volume.format.bucket_metadata import (
     SEPARATE_FILES,
     parse_bucket,
     unknown_settings,
 )
-from bleepstore_minio_compat.volume.format.reasons import Problem, Reason, UnreadableError, damaged
+from bleepstore_minio_compat.volume.format.reasons import (
+    Problem,
+    Reason,
+    UnreadableError,
+    damaged,
+    unknown_format,
+)
 from bleepstore_minio_compat.volume.format.records import Bucket, StoredObject, Version
 from bleepstore_minio_compat.volume.format.unpacking import MAX_DOCUMENT_SIZE
 from bleepstore_minio_compat.volume.format.volume_files import (
@@ -38,10 +45,10 @@ class Volume:
     def open(cls, root: Path) -> Self:
         """Raises `UnreadableError` unless `root` is MinIO's only drive, in a known format."""
         try:
-            document = read_file(root, (_SYSTEM, "format.json"), format_json.MAX_SIZE)
+            document = read_file(root, (_SYSTEM, "format.json"), _MAX_FORMAT_BYTES)
         except MissingFileError:
             raise UnreadableError(Reason.NOT_A_VOLUME, f"{_SYSTEM}/format.json is missing") from None
-        return cls(root, format_json.require_single_drive(document))
+        return cls(root, require_single_drive(document))
 
     def bucket_names(self) -> list[str]:
         """The names are sorted. A symbolic link is listed too, so that `objects` reports it."""
@@ -116,3 +123,26 @@ class Volume:
     def _folders(self, folder: tuple[str, ...]) -> Iterator[str]:
         if folder_exists(self.root, folder):
             yield from (name for name, file_type in entries(self.root, folder) if file_type == stat.S_IFDIR)
+
+
+# --- .minio.sys/format.json, which says how a drive is used ---------------------------------------
+
+_MAX_FORMAT_BYTES = 1 << 20
+
+
+def require_single_drive(data: bytes) -> bool:
+    """Returns whether the drive has the format `fs`, in which each object is a plain file."""
+    try:
+        document = json.loads(data)
+    except (ValueError, RecursionError):
+        raise damaged("format.json is not JSON") from None
+    match document:
+        case {"format": "fs"}:
+            return True
+        case {"version": "1", "format": "xl-single", "xl": {"version": "3", "sets": [[str()]]}}:
+            return False
+        case {"format": "xl", "xl": {"sets": [*sets]}} if all(isinstance(drives, list) for drives in sets):
+            count = sum(map(len, sets))
+            if count > 1:
+                raise UnreadableError(Reason.SEVERAL_DRIVES, f"the directory is one of {count} drives")
+    raise unknown_format("format.json does not describe a single drive in version 1 with layout 3")

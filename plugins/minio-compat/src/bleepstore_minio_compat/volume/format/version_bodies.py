@@ -1,5 +1,6 @@
 """Turns the entries of an `xl.meta` into versions, and compares each body with its header."""
 
+import base64
 import re
 from collections.abc import Mapping
 from dataclasses import replace
@@ -9,8 +10,7 @@ from uuid import UUID
 
 from bleepstore_minio_compat.volume.format import internal_keys, stored_headers, xl_meta
 from bleepstore_minio_compat.volume.format.reasons import Reason, UnreadableError, damaged, unknown_format
-from bleepstore_minio_compat.volume.format.records import Location, Part, Version
-from bleepstore_minio_compat.volume.format.stored_checksums import parse_checksum
+from bleepstore_minio_compat.volume.format.records import Checksum, Location, Part, Version
 from bleepstore_minio_compat.volume.format.unpacking import MAX_PARTS, list_member, map_member, member, unpack
 from bleepstore_minio_compat.volume.format.version_bytes import BLOCK_SIZE, stored_size
 
@@ -68,7 +68,7 @@ def _version(entry: xl_meta.Entry, inline: Mapping[str, bytes], folder: tuple[st
         version = replace(version, parts=_parts(fields), size=member(fields, "Size", int))
         version = stored_headers.with_headers(version, map_member(fields, "MetaUsr", str))
         multipart = _is_multipart(version)
-        checksum = parse_checksum(
+        checksum = _parse_checksum(
             internal.get(internal_keys.CHECKSUM, b""), len(version.parts) if multipart else 0
         )
         if bool(entry.flags & _INLINE) != (internal_keys.INLINE in internal):
@@ -155,3 +155,42 @@ def _location(version: Version, data_folder: tuple[str, ...], inline: bytes) -> 
     if not data_folder:
         raise damaged(f"the inline data has {len(inline)} bytes instead of {stored_size(version.size)}")
     return Location(data_folder)
+
+
+# --- the checksum that the client sent ------------------------------------------------------------
+# It is stored as flags in a varint, then the digest, then data about the parts.
+
+_TRAILER = 1
+_MULTIPART = 64
+_WITH_PARTS = 128
+_FULL_OBJECT = 512
+_ALGORITHMS = {2: ("SHA256", 32), 4: ("SHA1", 20), 8: ("CRC32", 4), 16: ("CRC32C", 4), 256: ("CRC64NVME", 8)}
+
+
+def _parse_checksum(data: bytes, uploaded_parts: int) -> Checksum | None:
+    """`uploaded_parts` is 0 for a version from a single PUT or a copy."""
+    if not data:
+        return None
+    flags, data = _varint(data)
+    algorithm_flag = flags & ~(_TRAILER | _MULTIPART | _WITH_PARTS | _FULL_OBJECT)
+    if algorithm_flag not in _ALGORITHMS:
+        raise unknown_format(f"the version has a checksum of type {flags}")
+    algorithm, size = _ALGORITHMS[algorithm_flag]
+    if len(data) < size:
+        raise damaged("the checksum of the version is cut short")
+    value = base64.b64encode(data[:size]).decode()
+    if not flags & _MULTIPART or flags & _FULL_OBJECT or algorithm == "CRC64NVME":
+        return Checksum(algorithm, value)
+    count, _ = _varint(data[size:])
+    if not uploaded_parts or count != uploaded_parts:
+        return None  # A copy has one part, but keeps the checksum that was made from the parts of its source.
+    return Checksum(algorithm, f"{value}-{count}")
+
+
+def _varint(data: bytes) -> tuple[int, bytes]:
+    value = 0
+    for index, byte in enumerate(data[:4]):
+        value |= (byte & 0x7F) << (7 * index)
+        if byte < 0x80:
+            return value, data[index + 1 :]
+    raise damaged("the checksum of the version is cut short")

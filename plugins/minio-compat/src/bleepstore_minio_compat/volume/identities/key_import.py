@@ -49,9 +49,9 @@ class NewKey:
     ) -> NewKey:
         """``groups`` are the groups of the key's user."""
         if key.problem is not None:
-            return cls.without_rights(key, f"its policy is unreadable ({key.problem})")
+            return cls.without_permissions(key, f"its policy is unreadable ({key.problem})")
         if others := set(key.groups).difference(groups):
-            return cls.without_rights(key, f"it is in the group {min(others)}, and its user is not")
+            return cls.without_permissions(key, f"it is in the group {min(others)}, and its user is not")
         try:
             policy = with_all_denies(stored_policy(key.policy), has_dialect=has_dialect)
         except S3Error as error:
@@ -63,12 +63,12 @@ class NewKey:
         )
 
     @classmethod
-    def without_rights(cls, key: Key, cause: str, remedy: str = _NEW_POLICY) -> NewKey:
+    def without_permissions(cls, key: Key, cause: str, remedy: str = _NEW_POLICY) -> NewKey:
         return cls(key, stored_policy(DENY_ALL), cause, remedy)
 
     @classmethod
     def with_refused_policy(cls, key: Key, error: S3Error) -> NewKey:
-        return cls.without_rights(
+        return cls.without_permissions(
             key, f"its policy cannot be carried over ({error.message.removesuffix('.')})"
         )
 
@@ -131,9 +131,9 @@ class KeyImport:
         expires = stored["Expiration"] and datetime.fromisoformat(stored["Expiration"])
         policy = unquote(stored["PolicyDocument"] or "{}")
         is_active = stored["Status"] == "Active"
-        has_no_rights = not is_active and have_same_statements(policy, stored_policy(DENY_ALL))
-        if has_no_rights and new.policy and not have_same_statements(policy, new.policy):
-            new = NewKey.without_rights(new.key, "an earlier import could not carry over its policy")
+        has_no_permissions = not is_active and have_same_statements(policy, stored_policy(DENY_ALL))
+        if has_no_permissions and new.policy and not have_same_statements(policy, new.policy):
+            new = NewKey.without_permissions(new.key, "an earlier import could not carry over its policy")
         if (
             is_active != new.is_active
             or expires != (new.key.expires and new.key.expires.replace(microsecond=0))
@@ -159,7 +159,7 @@ class KeyImport:
     async def import_as_orphan(self, key: Key, cause: str, remedy: str = "") -> None:
         """A later import moves the key to its user, if it can."""
         remedy = remedy or "remove it with `mc admin user svcacct rm`, and add it to the right user"
-        new = NewKey.without_rights(key, f"{cause}, so the user {ORPHANS} has the key", remedy)
+        new = NewKey.without_permissions(key, f"{cause}, so the user {ORPHANS} has the key", remedy)
         if await self._store.owner(key.access_key) == ORPHANS:
             new.report(self._outcomes)
         else:

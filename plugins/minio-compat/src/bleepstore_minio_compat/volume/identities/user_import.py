@@ -28,7 +28,7 @@ from bleepstore_minio_compat.volume.format import Problem, Volume
 from bleepstore_minio_compat.volume.format.identity_files import ALL, IdentityFiles, Key
 from bleepstore_minio_compat.volume.identities.key_import import ORPHANS, KeyImport, NewKey
 from bleepstore_minio_compat.volume.identities.outcomes import Outcomes
-from bleepstore_minio_compat.volume.identities.shared_rights import REMEDY, SharedRights
+from bleepstore_minio_compat.volume.identities.shared_permissions import REMEDY, SharedPermissions
 from bleepstore_minio_compat.volume.identities.store_iam import Change, StoreIam
 
 
@@ -49,7 +49,7 @@ async def import_identities(
     accounts = _valid_keys("service account", await asyncio.to_thread(files.service_accounts), outcomes)
     if any((*users.values(), *accounts.values())) and not await _prepare_key_file(store, outcomes):
         return
-    rights = SharedRights(files, store, outcomes)
+    rights = SharedPermissions(files, store, outcomes)
     keys = KeyImport(store, outcomes)
     await rights.import_policies()
     await rights.import_groups()
@@ -120,7 +120,7 @@ class UserImport:
         self,
         files: IdentityFiles,
         store: StoreIam,
-        rights: SharedRights,
+        rights: SharedPermissions,
         outcomes: Outcomes,
         root: str | None,
     ) -> None:

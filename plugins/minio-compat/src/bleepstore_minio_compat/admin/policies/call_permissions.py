@@ -44,7 +44,7 @@ _FOR_READS = {"Effect": "Allow", "Action": "iam:*", "Resource": "*"}
 _FOR_CHANGES = {"Effect": "Allow", "Action": "iam:*", "NotResource": ROOT_KEYS}
 
 
-async def with_admin_rights(x: Exchange, iam: Iam) -> Iam:
+async def with_admin_permissions(x: Exchange, iam: Iam) -> Iam:
     """The rights for the call of a request. Raises MinioError if a policy denies its action."""
     actions = [f"admin:{name}" for name in _ACTIONS.get(x.operation.name, "").split()]
     decisions = {await iam.decision(action): action for action in actions}

@@ -32,7 +32,7 @@ MAX_ATTACHED = 20
 INVALID = "XMinioAdminInvalidArgument"
 
 
-class SharedRights:
+class SharedPermissions:
     def __init__(self, files: IdentityFiles, store: StoreIam, outcomes: Outcomes) -> None:
         self._files = files
         self._store = store
