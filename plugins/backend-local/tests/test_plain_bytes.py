@@ -7,7 +7,7 @@ import random
 
 import pytest
 from bleepstore.metadata.encryption import BLOCK, encrypted_size
-from bleepstore_backend_local.salvage.plain_bytes import is_surely_plain, plain_size
+from bleepstore_backend_local.salvage.file_examiner import is_surely_plain, plain_size
 
 RANDOM = random.Random(0).randbytes(BLOCK)
 

@@ -14,7 +14,7 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.storage import Blob, Damaged, Unavailable
 from bleepstore.testing.memory import MemoryBackend
 from bleepstore.upkeep.cleanup import remove_garbage
-from bleepstore_upkeep.scrubbing import scrub as room
+from bleepstore_upkeep.scrubbing import scrub as scrub_module
 from bleepstore_upkeep.scrubbing.scrub import Finding, Kind, Scrub
 from bleepstore_upkeep.scrubbing.scrub_report import describe
 
@@ -138,7 +138,7 @@ async def test_blob_of_many_rows_is_opened_once(scrub, storage, store, bucket, p
 async def test_damaged_blob_is_reported_once_if_its_rows_span_batches(
     scrub, storage, store, bucket, put, monkeypatch
 ):
-    monkeypatch.setattr(room, "BATCH", 1)
+    monkeypatch.setattr(scrub_module, "BATCH", 1)
     await storage.delete(await put("k"))
     await store.copy(bucket, "copy", await store.object(bucket, "k"))
     (finding,) = await scrub(at_once=1)
@@ -372,8 +372,8 @@ async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
     for ending in range(256):
         await work.slice(range(ending, ending + 1))
     assert told(found) == expected
-    monkeypatch.setattr(room, "SLICE", 5)
-    monkeypatch.setattr(room, "BATCH", 2)
+    monkeypatch.setattr(scrub_module, "SLICE", 5)
+    monkeypatch.setattr(scrub_module, "BATCH", 2)
     storage.read.clear()
     assert told(await scrub()) == expected
 
@@ -381,7 +381,7 @@ async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
 @pytest.mark.full
 async def test_scrub_holds_one_slice_in_memory(services_of, storage, store, bucket, monkeypatch):
     """With thousands of blobs in small slices, memory does not grow with the store."""
-    monkeypatch.setattr(room, "SLICE", 100)
+    monkeypatch.setattr(scrub_module, "SLICE", 100)
     monkeypatch.setattr("bleepstore.sqlite.scan.PAGE", 100)
 
     class Folder(MemoryBackend):

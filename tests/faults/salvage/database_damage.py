@@ -72,9 +72,9 @@ def place_of(database: Path, table: str, data: bytes) -> int:
     return next(at for at in places if at >= 0)
 
 
-def change(database: Path, statement: str, *, with_seals: bool = True) -> None:
-    """Change values as flipped bits would have done before the rows got their seals."""
+def change(database: Path, statement: str, *, with_checksums: bool = True) -> None:
+    """Change values as flipped bits would have done before the rows got their checksums."""
     with contextlib.closing(sqlite3.connect(database)) as connection, connection:
-        if with_seals:
+        if with_checksums:
             maintain_checksums(connection)
         assert connection.execute(statement).rowcount

@@ -78,8 +78,8 @@ def policy(principal: str) -> bytes:
 
 
 class SampleStore:
-    def __init__(self, folder: Path, *, sealed: bool = False) -> None:
-        """The rows of the recorded store have their seals only if ``sealed`` is set."""
+    def __init__(self, folder: Path, *, with_checksums: bool = False) -> None:
+        """The rows of the recorded store have their checksums only if ``with_checksums`` is set."""
         recorded = FeatureStore(folder)
         self.data, self.backup = recorded.folder / "data", folder / "backup"
         self.config = recorded.server.configure()
@@ -89,7 +89,7 @@ class SampleStore:
             values = {"name": BUCKET, "owner": self._owner, "region": "us-east-1"}
             self._bucket = self._apply(state, c.CreateBucket, **values, documents={"policy": policy("*")}).id
             self._put(state, range(ADDED.start))
-            while sealed and state.connection.execute(UNFINISHED).fetchone():
+            while with_checksums and state.connection.execute(UNFINISHED).fetchone():
                 fill_checksums(state.connection, FillChecksums(id="", at=0))
         assert run_command("backup", self.data, self.backup).returncode == 0
         self.saved = self.digests(self.copy(folder / "saved"))

@@ -133,7 +133,7 @@ def flip_key(database: Path, table: str, chance: random.Random) -> None:
 
 @pytest.fixture(scope="module")
 def sample(tmp_path_factory: pytest.TempPathFactory) -> SampleStore:
-    sample = SampleStore(tmp_path_factory.mktemp("sample"), sealed=True)
+    sample = SampleStore(tmp_path_factory.mktemp("sample"), with_checksums=True)
     with writing(sample.data / "metadata.db") as state:
         writes = Writes(state.connection, "before")
         for commands in (writes.buckets(), *(writes.step() for _ in range(200))):

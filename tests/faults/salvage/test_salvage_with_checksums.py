@@ -1,4 +1,4 @@
-"""Salvage compares rows with their seals. Each test flips bits in the file, in one row of several tables."""
+"""Salvage compares rows with their checksums. Each test flips bits in one row of several tables."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ KEYS = {
 
 @pytest.fixture(scope="module")
 def sample(tmp_path_factory: pytest.TempPathFactory) -> SampleStore:
-    return SampleStore(tmp_path_factory.mktemp("sample"), sealed=True)
+    return SampleStore(tmp_path_factory.mktemp("sample"), with_checksums=True)
 
 
 @pytest.fixture
@@ -76,7 +76,7 @@ def flip_first_rows(salvage: Salvage, columns: dict[str, str], bits: Iterable[in
         flip(salvage.database, table + suffix, salvage.before[table + suffix][0][column], bits)
 
 
-def assert_sealed_and_clean(salvage: Salvage) -> None:
+def assert_checksummed_and_clean(salvage: Salvage) -> None:
     with opened(salvage.new / "metadata.db") as database:
         database.create_function("seal", -1, row_checksum)
         assert checksummed_tables(database) == [*CHECKSUMMED]
@@ -91,7 +91,7 @@ def assert_unchanged(salvage: Salvage) -> None:
         assert unordered(salvage.rows[table]) == unordered(salvage.before[table]), table
     for table, column in (("iam", "body"), ("jobs", "id")):
         assert {row[column] for row in salvage.rows[table]} >= {row[column] for row in salvage.before[table]}
-    assert_sealed_and_clean(salvage)
+    assert_checksummed_and_clean(salvage)
 
 
 @pytest.mark.full
@@ -116,7 +116,7 @@ def test_one_flipped_bit_is_corrected_without_backup(
 
 @pytest.mark.full
 @pytest.mark.parametrize("columns", [VALUES, KEYS])
-def test_backup_row_that_matches_the_seal_is_no_loss(salvage: Salvage, columns: dict[str, str]) -> None:
+def test_backup_row_that_matches_the_checksum_is_no_loss(salvage: Salvage, columns: dict[str, str]) -> None:
     flip_first_rows(salvage, columns, TWO_BITS)
     salvage.run(backup=True, status=0)
     assert len(salvage.found("damage", "it matches its checksum")) == len(columns)
@@ -144,7 +144,7 @@ def test_damaged_rows_without_backup_are_named_and_not_kept(
     (held,) = salvage.found("changed", "it has a legal hold now")
     assert any(lock["hold"] for lock in salvage.rows["locks"] if lock["key"] == held["key"].encode())
     assert not salvage.unexpected()
-    assert_sealed_and_clean(salvage)
+    assert_checksummed_and_clean(salvage)
 
 
 def test_damaged_policy_is_not_replaced_by_an_older_one(salvage: Salvage) -> None:
@@ -155,7 +155,9 @@ def test_damaged_policy_is_not_replaced_by_an_older_one(salvage: Salvage) -> Non
 
 
 @pytest.mark.parametrize(("columns", "bits"), [(dict.fromkeys(VALUES, "seal"), ONE_BIT), (KEYS, TWO_BITS)])
-def test_damaged_seal_keeps_its_row(salvage: Salvage, columns: dict[str, str], bits: Iterable[int]) -> None:
+def test_damaged_checksum_keeps_its_row(
+    salvage: Salvage, columns: dict[str, str], bits: Iterable[int]
+) -> None:
     flip_first_rows(salvage, columns, bits, "_seals")
     salvage.run(status=0)
     assert_unchanged(salvage)
@@ -163,7 +165,7 @@ def test_damaged_seal_keeps_its_row(salvage: Salvage, columns: dict[str, str], b
 
 @pytest.mark.full
 @pytest.mark.parametrize("damage", ["tables", "sectors", "roots"])
-def test_lost_pages_of_seals_cost_no_row(salvage: Salvage, damage: str) -> None:
+def test_lost_pages_of_checksums_cost_no_row(salvage: Salvage, damage: str) -> None:
     for table in (f"{name}_seals" for name in CHECKSUMMED):
         if damage == "tables":
             salvage.zero_table(table)

@@ -100,7 +100,7 @@ def test_random_damages_are_reported_and_give_no_wrong_byte(sample: SampleStore,
 def test_scrub_reports_rows_that_cannot_give_their_bytes(
     salvage: Salvage, statement: str, finding: str
 ) -> None:
-    change(salvage.database, statement, with_seals=False)
+    change(salvage.database, statement, with_checksums=False)
     done = run_command("scrub", salvage.data)
     assert (done.returncode, finding in done.stdout) == (1, True), done.stdout + done.stderr
 

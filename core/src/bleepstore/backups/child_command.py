@@ -151,7 +151,10 @@ class Child:
 
 
 def _pickled_settings(services: Services) -> bytes:
-    """Each section is a pickle of its own, because the child lacks the plugins that are not installed."""
+    """Pickle the settings for the child.
+
+    Each section is pickled separately, because the child lacks the plugins that are not installed.
+    """
     settings = placed_settings(services)
     sections = {}
     for name, section in settings.sections.items():

@@ -1,4 +1,4 @@
-"""Updates the list of problems when a backup finds damage, or a restore mends it."""
+"""Updates the list of problems when a backup finds damage, or a restore repairs it."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class RecordedDamage(NamedTuple):
 
     @classmethod
     async def of(cls, services: Services, database: Path) -> RecordedDamage:
-        """Raises MetadataUnavailable."""
+        """Load the recorded problems of damaged objects, with their blobs. Raises MetadataUnavailable."""
         problems = services.problems.recorded(KIND)
         blobs = {*filter(None, map(blob_of, problems))}
         if blobs:

@@ -24,7 +24,7 @@ def add_point_options(parser: ArgumentParser) -> None:
 
 
 def _checked_time(text: str) -> str:
-    """A mistake ends the command before it connects to anything."""
+    """Validate ``--at``, so that a mistake ends the command before it connects to anything."""
     try:
         read_time(text, datetime.now().astimezone(), "--at")
     except CommandFailed as error:
@@ -33,7 +33,7 @@ def _checked_time(text: str) -> str:
 
 
 def refuse_point_options(options: Namespace, reason: str) -> None:
-    """Raises CommandFailed if a command without a URL has an option that needs one."""
+    """Refuse the options that need a URL, for a command that has none. Raises CommandFailed."""
     for name in ("at", "number", "key_file"):
         if getattr(options, name) is not None:
             raise CommandFailed(
@@ -43,7 +43,7 @@ def refuse_point_options(options: Namespace, reason: str) -> None:
 
 
 def check_apart(url: str, place: Path) -> None:
-    """Raises CommandFailed if a command would write plain data among the encrypted files."""
+    """Refuse a place where plain data would be written among encrypted files. Raises CommandFailed."""
     if (target := folder_of(url)) is not None and place.resolve().is_relative_to(Path(target).resolve()):
         raise CommandFailed(f"{place}: is inside {url}: name a place outside of the backups")
 

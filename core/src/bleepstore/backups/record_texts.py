@@ -55,7 +55,7 @@ def served_path(settings: Settings) -> Path | None:
 
 
 def check_serves_none(backup: str, settings: Settings) -> None:
-    """Raises CommandFailed if the settings serve a folder. Call it for a backup of another kind of store."""
+    """Refuse settings that serve a folder, if the backup is of another kind. Raises CommandFailed."""
     if settings.storage.backend == FILES:
         raise CommandFailed(
             f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
@@ -64,7 +64,7 @@ def check_serves_none(backup: str, settings: Settings) -> None:
 
 
 def check_fits(backup: str, recorded: ServedFolder | None, settings: Settings, database: Path) -> None:
-    """Raises CommandFailed if the settings do not fit the backup of a store that serves a folder."""
+    """Check that the settings fit the backup of a store that serves a folder. Raises CommandFailed."""
     if (backend := settings.storage.backend) != FILES and "storage.backend" in settings.sources:
         raise CommandFailed(
             f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "

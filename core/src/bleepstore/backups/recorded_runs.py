@@ -65,7 +65,10 @@ def recording(directory: Path, run: BackupRun) -> Iterator[Recording]:
 
 
 def _make_replaceable(path: Path, locked: contextlib.ExitStack) -> None:
-    """The file is removed before it is closed, because a run without its lock counts as killed."""
+    """Remove and close a run's file if the system cannot replace open files.
+
+    It is removed first, because a run without its lock counts as killed.
+    """
     if not system.REPLACES_OPEN_FILES:
         with contextlib.suppress(OSError):
             path.unlink()

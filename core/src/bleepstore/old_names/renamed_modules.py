@@ -75,6 +75,8 @@ RENAMED = {
     "bleepstore.sqlite.modes": "bleepstore.sqlite.files.file_modes",
     "bleepstore.sqlite.place": "bleepstore.sqlite.moved_database",
     "bleepstore.sqlite.records": "bleepstore.sqlite.rows",
+    "bleepstore.sqlite.salvaging.moved_versions": "bleepstore.sqlite.salvaging.row_import",
+    "bleepstore.sqlite.salvaging.named_rows": "bleepstore.sqlite.salvaging.row_import",
     "bleepstore.sqlite.salvaging.stored_seals": "bleepstore.sqlite.salvaging.stored_checksums",
     "bleepstore.sqlite.threads": "bleepstore.sqlite.statement_threads",
     "bleepstore.testing.metadata.buckets": "bleepstore.testing.metadata.bucket_tests",
@@ -112,6 +114,7 @@ RENAMED_MEMBERS = {
         "seal_statements": "checksum_table_statements",
     },
     "bleepstore.sqlite.salvaging.stored_seals": {
+        "Seal": "StoredChecksum",
         "StoredSeals": "StoredChecksums",
     },
 }

@@ -65,19 +65,19 @@ class UpkeepPlugin:
 
 
 def _scanner(context: Context) -> Scanner | None:
-    """``None`` unless the storage backend is watched. Other stores import nothing for scans."""
+    """The scanner, if the storage backend is watched. Other stores import nothing for scans."""
     return cast("Scanner | None", Scans.of(context.shared))
 
 
 def _is_scrubbed(settings: Settings) -> bool:
-    """The default is only for local storage, because other backends may charge for reads."""
+    """Whether the background scrub runs. By default only on local storage: others may charge for reads."""
     days = settings.upkeep.scrub_days
     is_configured = "upkeep.scrub_days" in settings.sources or days != UpkeepSettings().scrub_days
     return days > 0 and (is_configured or settings.storage.backend == "local")
 
 
 def _scrub_task(upkeep: UpkeepSettings) -> BackgroundTask:
-    """The task imports and reads nothing at the start. In a new store, it waits for the time of one slice."""
+    """The scrub's task. It imports and reads nothing at the start, and in a new store waits one slice."""
     has_waited = False
 
     async def run(services: Services) -> None:

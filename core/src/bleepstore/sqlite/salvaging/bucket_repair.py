@@ -24,7 +24,7 @@ from bleepstore.sqlite.salvaging.row_import import DOUBTS, Import
 from bleepstore.sqlite.salvaging.table_shapes import BUCKET_NAMES, BUCKET_OWNERS, Row
 
 HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging", COPY_OF)
-"""Documents whose older state gives no rights, deletes nothing and sends nothing."""
+"""Documents whose older state gives no permissions, deletes nothing and sends nothing."""
 MARKS = (TRACKED, ANNOTATED, HAS_RESTORES, NEEDS_OWNER, WATCHED, TIERING_BY_DEFAULT)
 """These documents are always empty."""
 NO_ACLS = f"its ACLs are turned off ({ENFORCED})"
@@ -58,7 +58,7 @@ def repair_buckets(rows: Import, damaged: PageTrees) -> None:
 
 
 def _correct_by_indexes(rows: Import, indexed: dict[int, list[Row]]) -> None:
-    """The id, name and owner of a bucket are stored three times. The majority is right."""
+    """Correct the id, name and owner of each bucket by majority. They are stored three times."""
     db = rows.database
     ids = Counter((entry["name"], entry["id"]) for entries in indexed.values() for entry in entries)
     for (name, bucket), votes in ids.items():
@@ -109,7 +109,7 @@ def _add_missing(rows: Import, indexed: dict[int, list[Row]], *, has_index: bool
 
 
 def _owner(rows: Import, bucket: int) -> str:
-    """The account that owns a bucket, or else the first account. Other accounts may own its objects."""
+    """The account that owns a bucket, or else the root account. Other accounts may own its objects."""
     owners = rows.database.execute(
         "SELECT owner FROM usage WHERE bucket_id = ?1 "
         "UNION ALL SELECT value FROM notes WHERE name = 'first_account' "
@@ -121,7 +121,10 @@ def _owner(rows: Import, bucket: int) -> str:
 
 
 def _repair_documents(rows: Import, bucket: Row, *, is_remade: bool) -> None:
-    """``buckets.documents`` names the documents that a bucket must have, unless its row is remade."""
+    """Replace the missing documents of a bucket, and make it private if its access rules are uncertain.
+
+    ``buckets.documents`` names the documents that a bucket must have, unless its row is remade.
+    """
     bucket_id = bucket["id"]
     name = bucket["name"]
     stored = "SELECT name FROM bucket_documents WHERE bucket_id = ?"
@@ -188,7 +191,7 @@ def _add_implied(rows: Import, bucket: Row, missing: set[str]) -> None:
 
 
 def _make_private(rows: Import, bucket: Row) -> None:
-    """A lost policy may have denied what ACLs grant, so they are turned off too."""
+    """Remove a bucket's policy and turn off its ACLs. A lost policy may have denied what they grant."""
     db = rows.database
     of_policy = "bucket_documents WHERE bucket_id = ? AND name GLOB 'policy*'"
     policy = db.execute(f"SELECT body FROM {of_policy} AND name = ?", (bucket["id"], POLICY)).fetchone()

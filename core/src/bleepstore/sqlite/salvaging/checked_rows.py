@@ -1,4 +1,4 @@
-"""Compares the rows of a table with their seals, and recovers damaged rows. See ``specs/salvage.md``."""
+"""Compares the rows of a table with their checksums, and recovers damaged rows. See ``specs/salvage.md``."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from typing import NamedTuple
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, row_checksum
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import LAST, Entry, Gap, TableRows
-from bleepstore.sqlite.salvaging.stored_checksums import Seal, StoredChecksums
+from bleepstore.sqlite.salvaging.stored_checksums import StoredChecksum, StoredChecksums
 from bleepstore.sqlite.salvaging.table_shapes import Key, Row
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, record_values
 
 FLIPPED_BYTES = 200_000
 """In each table, single bits are tried in records of this total size. That can take a minute."""
 DEFERRED = 100
-"""This many rows of a table whose seals may be lost are first treated as damaged."""
-SEAL_HIT = "was intact, but its checksum was damaged"
+"""This many rows of a table whose checksums may be lost are first treated as damaged."""
+CHECKSUM_DAMAGED = "was intact, but its checksum was damaged"
 FROM_BACKUP = "was damaged, and is taken from the backup: it matches its checksum"
 REBUILT = "was damaged, and is recovered: it matches its checksum"
 CORRECTED = "had one flipped bit, and is corrected: it matches its checksum"
 _KEY_ONLY = ("usage", "garbage", "annotation_garbage", "copied_keys")
-"""In these tables, the sealed columns after the key are usually NULL."""
+"""In these tables, the checksummed columns after the key are usually NULL."""
 
 
 class Record(NamedTuple):
@@ -37,86 +37,99 @@ class Record(NamedTuple):
 
 
 class CheckedRows(TableRows):
-    """Call :meth:`rows`, then :meth:`recover`. Then the gaps are the seals without rows, and lost seals."""
+    """The rows of a table that has checksums.
+
+    Call :meth:`rows`, then :meth:`recover`. After that, the gaps are the checksums without rows, and the
+    ranges of lost checksums.
+    """
 
     def __init__(self, trees: PageTrees, table: str, database: sqlite3.Connection, prefix: str) -> None:
         super().__init__(trees, table)
-        self._seals = StoredChecksums(trees, self.shape, database, f"{prefix}_seals_of_{table}")
+        self._checksums = StoredChecksums(trees, self.shape, database, f"{prefix}_seals_of_{table}")
         self._columns = CHECKSUMMED[table].columns.split(", ")
         self._suspects: list[Record] = []
         self._has_misplaced = False
         self.damaged: dict[Key, Row] = {}
-        """The rows that do not match their seals, as far as they can be decoded."""
+        """The rows that do not match their checksums, as far as they can be decoded."""
         self.dropped: list[Row] = []
-        """Rows without a seal whose key may be damaged."""
+        """Rows without a checksum whose key may be damaged."""
         self.unchecked = 0
-        """The number of rows that are used although their seals are lost."""
+        """The number of rows that are used although their checksums are lost."""
         self.recovered = Counter[str]()
 
     @property
     def has_gaps(self) -> bool:
-        return bool(self.gaps) or any(self._seals.left())
+        return bool(self.gaps) or any(self._checksums.left())
 
     def rows(self) -> Iterator[Row]:
         yield from super().rows()
         yield from self._unplaced()
-        self._seals.drop_foreign()
+        self._checksums.drop_foreign()
 
     def _unplaced(self) -> Iterator[Row]:
-        """After one damaged key, SQLite may fill whole pages at wrong places. Their rows fit their seals."""
+        """The rows of unplaced pages that match their checksums.
+
+        After one damaged key, SQLite may fill whole pages at wrong places.
+        """
         adopted = {piece.page for piece in self._tree.pieces if self._tree.unplaced and piece.cell is None}
         for piece in self._tree.unplaced:
             if piece.page not in adopted:
                 yield from (entry.row for entry in self._entries(piece, self._confirmed) if entry)
 
     def _confirmed(self, page: TreePage, cell: Cell) -> Iterator[Entry]:
-        """Another record is kept only for a correction, because its page may belong to another table."""
+        """The entry of a cell, if it matches a checksum.
+
+        Any other record is kept only for a correction, because its page may belong to another table.
+        """
         row = self.shape.row(page.record(cell), cell.rowid)
         if row is not None and self._take(row):
-            yield Entry(self.shape.key(row), row, fits_seal=True)
+            yield Entry(self.shape.key(row), row, matches_checksum=True)
         else:
             self._suspects.append(Record(page.payload(cell), cell.rowid, None))
 
     def missing(self, *prefix: object) -> Iterator[Key]:
-        return (stored.key for stored in self._seals.left(*prefix))
+        return (stored.key for stored in self._checksums.left(*prefix))
 
     def is_in_gap(self, key: Key) -> bool:
-        return any(self._seals.left(*key)) or (super().is_in_gap(key) and self._may_lack_seal(key))
+        return any(self._checksums.left(*key)) or (super().is_in_gap(key) and self._may_lack_checksum(key))
 
     def has_gap_within(self, first: int) -> bool:
-        return any(self._seals.left(first)) or super().has_gap_within(first)
+        return any(self._checksums.left(first)) or super().has_gap_within(first)
 
-    def _may_lack_seal(self, key: Key) -> bool:
-        return self._has_misplaced or not self._seals.count or self._seals.is_in_gap(key)
+    def _may_lack_checksum(self, key: Key) -> bool:
+        return self._has_misplaced or not self._checksums.count or self._checksums.is_in_gap(key)
 
     def _note_misplaced(self, entry: Entry, last: Key, following: Entry | None) -> None:
-        self._has_misplaced = True  # its seal is lost, so only the range shows that it is missing
+        self._has_misplaced = True  # its checksum is lost, so only the range shows that it is missing
         super()._note_misplaced(entry, last, following)
 
-    def _seal(self, row: Row) -> int:
+    def _checksum(self, row: Row) -> int:
         return row_checksum(*[row[name] for name in self._columns])
 
     def _take(self, row: Row | None) -> bool:
-        """Whether a row is usable, and matches a seal that no other row has matched."""
+        """Whether a row is usable, and matches a checksum that no other row has matched."""
         if row is None:
             return False
         key = self.shape.key(row)
-        value = self._seal(row)
-        if not self._seals.take(key, value):
+        value = self._checksum(row)
+        if not self._checksums.take(key, value):
             return False
-        if not (is_usable := self.shape.is_usable(row)):  # it was damaged before it got its seal
-            self._seals.put(Seal(key, value, False))
+        if not (is_usable := self.shape.is_usable(row)):  # it was damaged before it got its checksum
+            self._checksums.put(StoredChecksum(key, value, False))
         return is_usable
 
     def _take_as_stored(self, page: TreePage, cell: Cell, row: Row) -> bool:
-        """A seal covers the stored types, which may differ from those of the columns. See also ``fits``."""
+        """Match a row with a checksum in the form in which it is stored. Returns whether it matches.
+
+        A checksum covers the stored types, which may differ from those of the columns. See also ``fits``.
+        """
         stored = dict(zip(row, page.record(cell) or (), strict=False))
         texts = {
             name: text.decode(errors="replace") for name, text in stored.items() if type(text) is bytearray
         }
         exact = row | {name: data for name, data in stored.items() if type(data) is bytes} | texts
         cut = exact | {name: text.partition("\0")[0] for name, text in texts.items()}
-        return any(self._seals.take(self.shape.key(row), self._seal(form)) for form in (exact, cut))
+        return any(self._checksums.take(self.shape.key(row), self._checksum(form)) for form in (exact, cut))
 
     def _in_use(self, page: TreePage, cell: Cell) -> Iterator[Entry | None]:
         row = self.shape.row(page.record(cell), cell.rowid)
@@ -125,63 +138,72 @@ class CheckedRows(TableRows):
             yield None
             return
         key = self.shape.key(row)
-        if self._seals.take(key, self._seal(row)) or self._take_as_stored(page, cell, row):
-            yield Entry(key, row, fits_seal=True)
-        elif self._has_lost_seal(key) and (len(self._suspects) >= DEFERRED or not self._seals.has_doubtful):
+        if self._checksums.take(key, self._checksum(row)) or self._take_as_stored(page, cell, row):
+            yield Entry(key, row, matches_checksum=True)
+        elif self._has_lost_checksum(key) and (
+            len(self._suspects) >= DEFERRED or not self._checksums.has_doubtful
+        ):
             self.unchecked += 1
             yield Entry(key, row)
         else:
             self._suspects.append(Record(page.payload(cell), cell.rowid, row, key))
             self.damaged[key] = row
 
-    def _has_lost_seal(self, key: Key) -> bool:
-        return (not self._seals.count or self._seals.is_in_gap(key)) and not any(self._seals.left(*key))
+    def _has_lost_checksum(self, key: Key) -> bool:
+        return (not self._checksums.count or self._checksums.is_in_gap(key)) and not any(
+            self._checksums.left(*key)
+        )
 
     def recover(self, saved: Iterable[Row] = ()) -> Iterator[tuple[Row, str | None]]:
         """The further rows that can be used, each with the way in which it was recovered.
 
-        ``saved``: the rows of a backup, which may be damaged. It is read only if seals are left.
+        ``saved``: the rows of a backup, which may be damaged. It is read only if checksums are left.
         """
-        unmatched = sum(not stored.is_doubtful for stored in self._seals.left())
+        unmatched = sum(not stored.is_doubtful for stored in self._checksums.left())
         suspected = sum(record.row is not None for record in self._suspects)
-        for row, how in chain(self._with_damaged_seals(), self._matching(saved), self._corrected()):
+        for row, how in chain(self._with_damaged_checksums(), self._matching(saved), self._corrected()):
             self.recovered[how] += 1
             if (key := self.shape.key(row)) in self.damaged:
                 self._suspects = [record for record in self._suspects if record.key != key]
             yield row, how
-        self._seals.close_gaps()
+        self._checksums.close_gaps()
         for row in self._sort_suspects(unmatched, suspected):
             self.unchecked += 1
             yield row, None
-        if not self._has_misplaced and (self._seals.count or not self.unchecked):
-            self.gaps = [gap for gap in self.gaps if self._overlaps_lost_seals(gap)]
+        if not self._has_misplaced and (self._checksums.count or not self.unchecked):
+            self.gaps = [gap for gap in self.gaps if self._overlaps_lost_checksums(gap)]
 
-    def _with_damaged_seals(self) -> Iterator[tuple[Row, str]]:
-        """A flipped bit in a row changes more than one bit of its CRC."""
-        values = {self._seal(record.row) for record in self._suspects if record.row is not None}
+    def _with_damaged_checksums(self) -> Iterator[tuple[Row, str]]:
+        """The suspects that are intact, although their stored checksums are damaged.
+
+        These can be recognized because a flipped bit in a row changes more than one bit of its CRC.
+        """
+        values = {self._checksum(record.row) for record in self._suspects if record.row is not None}
         moved = (
-            {stored.value: stored for stored in self._seals.left() if stored.value in values}
+            {stored.value: stored for stored in self._checksums.left() if stored.value in values}
             if values
             else {}
         )
         suspects, self._suspects = self._suspects, []
         for record in suspects:
             if (row := record.row) is not None:
-                value = self._seal(row)
+                value = self._checksum(row)
                 own = (
                     stored
-                    for stored in list(self._seals.left(*self.shape.key(row)))
+                    for stored in list(self._checksums.left(*self.shape.key(row)))
                     if _is_near(stored, value)
                 )
-                if (hit := next(own, moved.get(value))) is not None and self._seals.take(hit.key, hit.value):
-                    yield row, SEAL_HIT
+                if (hit := next(own, moved.get(value))) is not None and self._checksums.take(
+                    hit.key, hit.value
+                ):
+                    yield row, CHECKSUM_DAMAGED
                     continue
             self._suspects.append(record)
 
     def _matching(self, saved: Iterable[Row]) -> Iterator[tuple[Row, str]]:
         strays = (entry.row for entry in self._all_strays())
         for rows, how in ((strays, REBUILT), (self._from_keys(), REBUILT), (saved, FROM_BACKUP)):
-            for row in rows if any(self._seals.left()) else ():
+            for row in rows if any(self._checksums.left()) else ():
                 if self._take(row):
                     yield row, how
 
@@ -194,7 +216,7 @@ class CheckedRows(TableRows):
         """Try each bit. The chance of a wrong match is about one in a million for a usual row."""
         budget = FLIPPED_BYTES
         for record in chain(list(self._suspects), self._in_bad_pages()):
-            if budget <= 0 or not any(self._seals.left()):
+            if budget <= 0 or not any(self._checksums.left()):
                 return
             if len(record.payload) <= budget:
                 budget -= len(record.payload)
@@ -203,7 +225,7 @@ class CheckedRows(TableRows):
                     yield row, CORRECTED
 
     def _in_bad_pages(self) -> Iterator[Record]:
-        """A page is not recognized if its only row is damaged."""
+        """The records of bad pages with one cell. A page is not recognized if its only row is damaged."""
         for page in filter(None, map(self._page, sorted(self._tree.bad_pages))):
             if len(page.cells) == 1 and (cell := page.cells[0]) is not None:
                 yield Record(page.payload(cell), cell.rowid, None)
@@ -219,34 +241,34 @@ class CheckedRows(TableRows):
             payload[at] = byte
 
     def _sort_suspects(self, unmatched: int, suspected: int) -> Iterator[Row]:
-        """Yields the rows that only lack their seals. Others may become ``doubtful`` or ``dropped``.
+        """Yields the rows that only lack their checksums. Others may become ``doubtful`` or ``dropped``.
 
-        The arguments are the numbers of seals and of rows that had no match before the recovery.
+        The arguments are the numbers of checksums and of rows that had no match before the recovery.
         """
         for row in filter(None, (record.row for record in self._suspects)):
             key = self.shape.key(row)
-            own = list(self._seals.left(*key))
+            own = list(self._checksums.left(*key))
             if any(not stored.is_doubtful for stored in own):
                 continue
-            if self._has_lost_seal(key):
+            if self._has_lost_checksum(key):
                 yield row
             elif own or not unmatched:
                 self.doubtful.append(row)
-                self._seals.put(Seal(key, -1, False))  # makes it a gap
-            elif suspected > unmatched:  # otherwise one of the seals has its real key
+                self._checksums.put(StoredChecksum(key, -1, False))  # makes it a gap
+            elif suspected > unmatched:  # otherwise one of the checksums has its real key
                 self.dropped.append(row)
-        self._seals.drop_doubtful()
+        self._checksums.drop_doubtful()
         self._suspects.clear()
 
-    def _overlaps_lost_seals(self, gap: Gap) -> bool:
-        lost = self._seals.gaps
+    def _overlaps_lost_checksums(self, gap: Gap) -> bool:
+        lost = self._checksums.gaps
         end = (
             len(lost) if gap.before is LAST else bisect_left(lost, gap.before, key=lambda other: other.after)
         )
         return end > 0 and ((before := lost[end - 1].before) is LAST or gap.after < before)
 
 
-def _is_near(stored: Seal, value: int) -> bool:
+def _is_near(stored: StoredChecksum, value: int) -> bool:
     """Whether one bit differs, which may be the sign. In a damaged page, the end may also be overwritten."""
     difference = abs(stored.value ^ value)
     return difference.bit_count() == 1 or (stored.is_doubtful and (difference < 2**24 or not stored.value))

@@ -55,7 +55,7 @@ def _spare_name(bucket: Row) -> str:
 
 
 def _origin(rows: Import, bucket: Row) -> CopyOf | None:
-    """The document never changes, so an older one is as good."""
+    """The origin of a snapshot or fork. Its document never changes, so an older one is as good."""
     for table in ("bucket_documents", "older_bucket_documents"):
         query = f"SELECT body FROM {table} WHERE bucket_id = ? AND name = ?"
         for row in rows.select(query, bucket["id"], COPY_OF):
@@ -64,7 +64,10 @@ def _origin(rows: Import, bucket: Row) -> CopyOf | None:
 
 
 def _has_only_copied_rows(rows: Import, bucket: Row) -> bool:
-    """A copied row keeps its ``seq``. A row that was written to a bucket has a higher one than its id."""
+    """Whether a bucket has objects, and all of them were copied from another bucket.
+
+    A copied row keeps its ``seq``. A row that was written to a bucket has a ``seq`` above the bucket's id.
+    """
     return (
         rows.has_copies()
         and rows.exists("current WHERE bucket_id = ?", bucket["id"])
@@ -74,7 +77,10 @@ def _has_only_copied_rows(rows: Import, bucket: Row) -> bool:
 
 
 def _is_unfinished(rows: Import, bucket: Row) -> bool:
-    """A copy that was running at the time of the backup counts if only the backup has its rows."""
+    """Whether a bucket is an unfinished copy.
+
+    A copy that was running at the time of the backup counts if only the backup has its rows.
+    """
     if any(
         rows.exists(f"{name} WHERE target = ?", bucket["id"]) for name in ("bucket_copies", "copied_keys")
     ):
@@ -113,7 +119,7 @@ def _hide(rows: Import, bucket: Row, name: str, text: str) -> None:
 
 
 def _rename(rows: Import, bucket: Row, name: str) -> bool:
-    """Returns ``False`` if the name is taken."""
+    """Rename a bucket. Returns ``False`` if the name is taken."""
     change = "UPDATE OR IGNORE buckets SET name = ? WHERE id = ?"
     if is_free := rows.database.execute(change, (name, bucket["id"])).rowcount > 0:
         bucket["name"] = name
@@ -170,7 +176,10 @@ class CopyRepair:
         self._db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))
 
     def _add_source(self, snapshot: Row) -> None:
-        """If it were missing, an account that creates a bucket with this name would get the snapshot."""
+        """Create the source bucket of a snapshot if it is missing.
+
+        Otherwise an account that creates a bucket with this name would get the snapshot.
+        """
         rows = self._rows
         (source, _, name) = snapshot["name"].partition(HIDDEN)
         while rows.exists("buckets WHERE name = ? AND owner != ?", source, snapshot["owner"]):
@@ -186,7 +195,7 @@ class CopyRepair:
         rows.report(Finding(CHANGED, "an empty private bucket is created for its snapshots", source))
 
     def _write_documents(self, snapshot: Row) -> None:
-        """A snapshot has no settings. Its origin must match its name."""
+        """Rewrite the documents of a snapshot. It has no settings, and its origin must match its name."""
         rows = self._rows
         id = snapshot["id"]
         (source, _, name) = snapshot["name"].partition(HIDDEN)

@@ -14,7 +14,7 @@ OLDER = "older"
 FOUND = "found"
 """Data without a row is an object of the bucket ``lost-and-found`` now."""
 CHANGED = "changed"
-"""Something was changed, so that the new store is consistent and gives no new rights."""
+"""Something was changed, so that the new store is consistent and gives no new permissions."""
 
 
 class Finding(NamedTuple):

@@ -88,7 +88,9 @@ def recorded_counts(rows: Import) -> Counter[int]:
     """The number of versions that the damaged database has recorded for each bucket, if it is readable."""
     counts = Counter[int]()
     usage = rows.tables["usage"]
-    if all(_is_complete(rows.tables[name]) for name in ("current", "history")):  # the counters have no seals
+    if all(
+        _is_complete(rows.tables[name]) for name in ("current", "history")
+    ):  # the counters have no checksums
         versions = "SELECT bucket_id FROM current UNION ALL SELECT bucket_id FROM history WHERE NOT marker"
         return Counter(
             dict(rows.database.execute(f"SELECT bucket_id, count(*) FROM ({versions}) GROUP BY 1"))
@@ -106,7 +108,7 @@ def recorded_counts(rows: Import) -> Counter[int]:
 
 
 def _is_complete(table: TableRows) -> bool:
-    """Whether the seals prove that no row is missing."""
+    """Whether the checksums prove that no row is missing."""
     return isinstance(table, CheckedRows) and not (table.has_gaps or table.unchecked or table.dropped)
 
 
@@ -166,4 +168,4 @@ def _count_usage(rows: Import, recorded: Counter[int]) -> None:
         db.execute(
             "INSERT INTO overhead SELECT owner, id, ?, NULL FROM buckets WHERE id = ?", (overhead, bucket)
         )
-    db.execute("UPDATE state SET counted = seq, gains = '[] '")  # with the space that ``seals`` needs
+    db.execute("UPDATE state SET counted = seq, gains = '[] '")  # with the space that ``row_checksums`` needs

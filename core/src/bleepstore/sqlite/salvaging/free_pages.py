@@ -12,8 +12,11 @@ from functools import cached_property
 from bleepstore.sqlite.salvaging.page_file import PageFile
 from bleepstore.sqlite.salvaging.tree_pages import tree_page
 
-_ROOT, _FREE, _LAST_TYPE = 1, 2, 5
-"""Types of entries in the pointer map."""
+# Types of entries in the pointer map.
+_ROOT = 1
+_FREE = 2
+_LAST_TYPE = 5
+
 _LOCK_BYTE = 2**30
 """The page with this byte is never used."""
 
@@ -47,7 +50,7 @@ class FreePages:
         return (following, leaves) if is_valid else None
 
     def _follow_list(self, header: bytes) -> bool:
-        """Returns whether the list has as many pages as the header says."""
+        """Read the free list. Returns whether it has as many pages as the header says."""
         number, expected = struct.unpack_from(">2I", header, 32)
         while number and number not in self._listed and (trunk := self._trunk(number)) is not None:
             self._listed.update((number, *trunk[1]))
@@ -85,7 +88,7 @@ class FreePages:
         )
 
     def is_free(self, number: int) -> bool | None:
-        """Returns ``None`` if it is unknown, or if the list and the map disagree."""
+        """Whether a page is free; ``None`` if that is unknown, or if the list and the map disagree."""
         entry = self._map_entry(number)
         is_listed = number in self._listed
         if entry is None:

@@ -22,7 +22,7 @@ class PageFile:
     """The last committed state of each page."""
 
     def __init__(self, path: Path) -> None:
-        """The database and its log may be missing. Raises OSError."""
+        """Open a database and its log, both of which may be missing. Raises OSError."""
         self.faults: list[str] = []
         """Descriptions of damage outside the pages."""
         self.is_cut = False

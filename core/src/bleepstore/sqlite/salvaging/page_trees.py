@@ -21,7 +21,7 @@ from bleepstore.sqlite.salvaging.table_shapes import (
     SCHEMA,
     Key,
     Shape,
-    seal_shapes,
+    checksum_shapes,
     table_shapes,
 )
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, tree_page
@@ -60,7 +60,7 @@ class Tree:
     bad_pages: set[int] = field(default_factory=set)
     """Pages to which it points, but which are not its own."""
     unplaced: list[Piece] = field(default_factory=list)
-    """Pieces to which it points, but whose keys are out of order or unreadable. Seals can confirm them."""
+    """Pieces it points to, but whose keys are out of order or unreadable. Checksums can confirm them."""
     is_reached: bool = False
     """Whether each pointer from its root leads to one of ``pieces`` or ``unplaced``."""
 
@@ -90,14 +90,14 @@ class PageTrees:
         if not self.is_whole(SCHEMA.name):
             self._adopt([SCHEMA])
         roots = self._roots()
-        for shape in (*table_shapes().values(), BUCKET_OWNERS, BUCKET_NAMES, *seal_shapes().values()):
+        for shape in (*table_shapes().values(), BUCKET_OWNERS, BUCKET_NAMES, *checksum_shapes().values()):
             self.trees[shape.name] = self._tree(shape, roots.get(shape.name))
         self._adopt([shape for name, shape in table_shapes().items() if name not in LOOKALIKES])
         has_schema = self.is_whole(SCHEMA.name)
         for tree in self.trees.values():
             if has_schema and not tree.has_root and not tree.pieces and self._is_newer_table(tree, roots):
                 tree.last = START
-            elif not self.is_whole(tree.shape.name) and tree.shape.name not in seal_shapes():
+            elif not self.is_whole(tree.shape.name) and tree.shape.name not in checksum_shapes():
                 self._close(tree)
 
     def is_whole(self, name: str) -> bool:
@@ -108,7 +108,7 @@ class PageTrees:
     @staticmethod
     def _is_newer_table(tree: Tree, roots: Mapping[str, int]) -> bool:
         """Whether the release of the database had no such table. Otherwise its name is damaged."""
-        known = (*table_shapes(), *seal_shapes(), BUCKET_OWNERS.name, BUCKET_NAMES.name)
+        known = (*table_shapes(), *checksum_shapes(), BUCKET_OWNERS.name, BUCKET_NAMES.name)
         return tree.shape.name in table_shapes() and all(name in known for name in roots)
 
     def _roots(self) -> dict[str, int]:
@@ -183,7 +183,7 @@ class PageTrees:
             self._walk(tree, page.last_child, walked, [*path, number])
 
     def _middle_key(self, shape: Shape, page: TreePage, depth: int = 0) -> Key | None:
-        """Returns ``None`` if the page does not belong to the table."""
+        """A key from the middle of a page; ``None`` if the page does not belong to the table."""
         if page.has_rowids == bool(shape.key_columns):
             return None
         cells = [cell for cell in page.cells if cell is not None]
@@ -206,7 +206,7 @@ class PageTrees:
                 continue
             if (page := tree_page(self.file, number)) is not None:
                 fitting = [(shape, key) for shape in shapes if (key := self._middle_key(shape, page))]
-                if len(fitting) == 1 and not _has_seals(fitting[0][0], page):
+                if len(fitting) == 1 and not _has_checksums(fitting[0][0], page):
                     orphans[fitting[0][0].name].append((page.is_leaf, number, fitting[0][1]))
         for name, pages in orphans.items():
             self._adopt_subtrees(self.trees[name], [number for is_leaf, number, _ in pages if not is_leaf])
@@ -230,7 +230,10 @@ class PageTrees:
         tree.pieces.sort(key=_PLACE)
 
     def _adopt_leaves(self, tree: Tree, leaves: Iterable[Piece]) -> None:
-        """A leaf whose keys fall between joined pieces contains old rows, unless the table seems empty."""
+        """Add detached leaves to a tree where it has a hole for them.
+
+        A leaf whose keys fall between joined pieces contains old rows, unless the table seems empty.
+        """
         adopted = []
         for leaf in leaves:
             if not tree.pieces and leaf.page in self._displaced:
@@ -268,8 +271,11 @@ def _key(shape: Shape, page: TreePage, cell: Cell, *, exact: bool = False) -> Ke
     return None if row is None else shape.key(row, cell.rowid)
 
 
-def _has_seals(shape: Shape, page: TreePage) -> bool:
-    """The seals of versions have the types of ``write_times``. But unlike a time, a seal has only 32 bits."""
+def _has_checksums(shape: Shape, page: TreePage) -> bool:
+    """Whether a page that seems to belong to ``write_times`` holds checksums of versions.
+
+    Both have the same column types. But unlike a time, a checksum has only 32 bits.
+    """
     rows = (shape.row(page.record(cell), 0) for cell in page.cells)
     return shape.name == "write_times" and all(row["at"] < 2**32 for row in rows if row)
 

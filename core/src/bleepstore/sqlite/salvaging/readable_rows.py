@@ -29,8 +29,8 @@ class Gap(NamedTuple):
 class Entry(NamedTuple):
     key: Key
     row: Row
-    fits_seal: bool = False
-    """A row that fits its seal is certain, even if it is out of order."""
+    matches_checksum: bool = False
+    """A row that matches its checksum is certain, even if it is out of order."""
 
 
 class TableRows:
@@ -43,7 +43,7 @@ class TableRows:
         self.misplaced: list[Row] = []
         """Rows that are out of order, so that their key may be damaged. Each lies in a gap."""
         self.doubtful: list[Row] = []
-        """Rows whose seals neither confirm nor refute them. Each lies in a gap."""
+        """Rows whose checksums neither confirm nor refute them. Each lies in a gap."""
 
     @property
     def has_gaps(self) -> bool:
@@ -58,7 +58,7 @@ class TableRows:
         return (entry.row for entry in self._stored() if entry)
 
     def rows(self) -> Iterator[Row]:
-        """The rows that are certainly in use. Only rows that fit their seals may be out of order."""
+        """The rows that are certainly in use. Only rows that match their checksums may be out of order."""
         last = FIRST
         is_open = False
         for entry, is_in_order in self._ordered():
@@ -127,7 +127,9 @@ class TableRows:
             yield None
 
     def _ordered(self) -> Iterator[tuple[Entry | None, bool]]:
-        """Each entry, and whether it is in order. A misplaced one becomes ``None`` unless it fits its seal.
+        """Each entry, and whether it is in order.
+
+        A misplaced entry becomes ``None`` unless it matches its checksum.
 
         If two entries are in the wrong order, an entry is misplaced if the order is right without it. Often
         this is true for both.
@@ -150,13 +152,16 @@ class TableRows:
                 is_next_suspect = third is None or entry.key < third.key
             if not is_suspect:
                 last = entry.key
-            elif not entry.fits_seal:
+            elif not entry.matches_checksum:
                 self._note_misplaced(entry, last, following)
                 entry = None
             yield entry, not is_suspect
 
     def _note_misplaced(self, entry: Entry, last: Key, following: Entry | None) -> None:
-        """A row with a damaged id of its bucket is dropped: it could be read with the rights of another."""
+        """Remember a row that is out of order, unless the id of its bucket is damaged.
+
+        Such a row is dropped, because it could be read with the permissions of another bucket.
+        """
         neighbours = [key[0] for key in (last, following and following.key) if key]
         if "bucket_id" not in self.shape.key_columns[:1] or entry.key[0] in neighbours:
             self.misplaced.append(entry.row)

@@ -8,23 +8,25 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeAlias
 
 from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.metadata.version_ids import version_seq
 from bleepstore.sqlite.apply.dialect_note import DIALECT
 from bleepstore.sqlite.salvaging.checked_rows import CheckedRows
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding, Report
-from bleepstore.sqlite.salvaging.moved_versions import saved_forms
-from bleepstore.sqlite.salvaging.named_rows import OF_LISTS, row_finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import Gap, TableRows
 from bleepstore.sqlite.salvaging.stored_checksums import trusted_tables
-from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Row, table_shapes
+from bleepstore.sqlite.salvaging.table_shapes import CHECKSUM_PROGRESS, Key, Row, table_shapes
 
-BACKUP, STRAY, MISPLACED, UNCONFIRMED = 0, 1, 2, 3
-"""Sources of older rows. Of rows with the same ``seq``, the lowest source is used."""
+# Sources of older rows. Of rows with the same ``seq``, the lowest source is used.
+BACKUP = 0
+STRAY = 1
+MISPLACED = 2
+UNCONFIRMED = 3
+
 DOUBTS = {
     BACKUP: "is from the backup, and may have been changed or deleted since",
     STRAY: "is from a page that may have been free, and may have been changed or deleted since",
@@ -84,6 +86,26 @@ _LIST_HOLDERS = " UNION ALL ".join(
     "WHERE segments IN (SELECT value FROM json_each(?1))"
     for table, version in (("uploads", "NULL"), ("current", "version"), ("history", "version"))
 )
+_NEXT_TIMES = """SELECT modified FROM current WHERE bucket_id = ?1 AND key = ?2 UNION ALL SELECT * FROM (
+    SELECT modified FROM history WHERE bucket_id = ?1 AND key = ?2 AND seq > ?3 ORDER BY seq LIMIT 1)"""
+_SUBJECTS = {
+    "current": "the object",
+    "history": "the older version or delete marker number {seq}",
+    "locks": "the lock of version number {seq}",
+    "annotations": "the annotation {name}",
+    "segments": "a segment of part {part} of upload number {list}",
+    "parts": "part {number} of upload number {list}",
+    "uploads": "the upload {id}",
+    "buckets": "the bucket",
+    "bucket_documents": "the setting {name}",
+    "usage": "the quota of the account {owner}",
+    "iam": "{name}",
+    "jobs": "the batch job number {seq}",
+    "replication_targets": "the state of the replication target {target}",
+}
+OF_LISTS = ("segments", "parts")
+"""A row of these tables may come with ``bucket_id``, ``key`` and ``version`` of its object or upload."""
+BucketName: TypeAlias = Callable[[int], str]
 
 
 class Import:
@@ -97,18 +119,18 @@ class Import:
         self.backup_state: Row | None = None
         self.older_copies: set[int] = set()
         """The snapshots and forks that were running in the backup, and whose state is lost."""
-        self._saved_seals: list[str] = []
-        """The tables of the backup that have trusted seals."""
+        self._saved_checksums: list[str] = []
+        """The tables of the backup that have trusted checksums."""
         self._recovered: list[tuple[str, Row, str]] = []
         """The table, the row and the text of findings that wait until all tables are copied."""
 
     def copy(self, damaged: PageTrees, backup: PageTrees | None) -> None:
-        sealed = [name for name in trusted_tables(damaged) if name not in REBUILT]
-        self._saved_seals = [] if backup is None else trusted_tables(backup)
+        checksummed = [name for name in trusted_tables(damaged) if name not in REBUILT]
+        self._saved_checksums = [] if backup is None else trusted_tables(backup)
         for name in table_shapes():
             table = self.tables[name] = (
                 CheckedRows(damaged, name, self.database, "own")
-                if name in sealed
+                if name in checksummed
                 else TableRows(damaged, name)
             )
             if name == "state":
@@ -120,8 +142,8 @@ class Import:
             if isinstance(table, CheckedRows):
                 self._recover(table, backup)
         self._report_rows(DAMAGE, self._recovered)
-        progress = damaged.trees[SEAL_PROGRESS.name]
-        if progress.has_root and not (self.state and any(TableRows(damaged, SEAL_PROGRESS.name).rows())):
+        progress = damaged.trees[CHECKSUM_PROGRESS.name]
+        if progress.has_root and not (self.state and any(TableRows(damaged, CHECKSUM_PROGRESS.name).rows())):
             self.report(Finding(DAMAGE, "the checksums of rows cannot be used, so changed rows may be kept"))
         for name in WITH_OLDER_ROWS:
             self._keep_older(self.tables[name], backup)
@@ -147,7 +169,10 @@ class Import:
                 self.report(Finding(DAMAGE, f"the table {name} has {text}: {count:,}"))
 
     def _report_rows(self, kind: str, rows: list[tuple[str, Row, str]]) -> None:
-        """Segments and parts are named by their objects, which takes one scan of all versions."""
+        """Report a finding for each row.
+
+        Segments and parts are named by their objects, which takes one scan of all versions.
+        """
         lists = [row["list"] for table, row, _ in rows if table in OF_LISTS]
         found = self.select(_LIST_HOLDERS, json.dumps(lists)) if lists else ()
         holders = {holder["segments"]: holder for holder in found}
@@ -156,8 +181,8 @@ class Import:
             self.report(row_finding(kind, table, row | holder, text, self.bucket_name))
 
     def _saved(self, backup: PageTrees, name: str) -> Iterator[Row]:
-        """The rows of a backup, except those that its seals show to be damaged."""
-        if name not in self._saved_seals:
+        """The rows of a backup, except those that its checksums show to be damaged."""
+        if name not in self._saved_checksums:
             yield from TableRows(backup, name).rows()
             return
         table = CheckedRows(backup, name, self.database, "saved")
@@ -165,7 +190,7 @@ class Import:
         yield from (row for row, _ in table.recover())
 
     def insert(self, table: str, rows: Iterable[Row]) -> None:
-        """Rows that conflict with existing ones are left out."""
+        """Insert rows, except those that conflict with existing ones."""
         names = [column.name for column in table_shapes()[table].columns]
         self._insert(table, names, rows)
 
@@ -227,7 +252,10 @@ class Import:
         self.report(Finding(kind, text, bucket, key, row.get("version")))
 
     def report_gaps(self) -> None:
-        """Call this when the buckets are repaired, so that their names are known."""
+        """Report the ranges in which rows may be missing.
+
+        Call this after the buckets are repaired, so that their names are known.
+        """
         for name, content in CONTENTS.items():
             table = self.tables[name]
             is_named = table.shape.key_columns[:2] == ["bucket_id", "key"] or name == "iam"
@@ -267,3 +295,38 @@ class Import:
 
     def _name(self, key: Key) -> str:
         return str(key[0]) if len(key) == 1 else f"{self.bucket_name(key[0])}/{key[1].decode()}"
+
+
+def saved_forms(table: CheckedRows, backup: PageTrees, new: sqlite3.Connection) -> Iterator[Row]:
+    """The rows of a backup in the forms that they may have now, for a comparison with checksums.
+
+    A version may have moved between ``current`` and ``history``. ``new`` has the intact rows of both.
+    """
+    name = table.shape.name
+    yield from TableRows(backup, name).decoded()
+    if name == "current":
+        yield from TableRows(backup, "history").decoded()
+    for source in ("current", "history") if name == "history" else ():
+        for row in TableRows(backup, source).decoded():
+            if any(table.missing(*(key := table.shape.key(row)))):
+                # ``since`` is the time at which the next version was written.
+                times = new.execute(_NEXT_TIMES, (row["bucket_id"], row["key"], row["seq"])).fetchall()
+                for (since,) in (*times, (table.damaged.get(key, {}).get("since"),)):
+                    yield {"marker": 0, **row, "since": since}
+
+
+def row_finding(kind: str, table: str, row: Row, text: str, bucket_name: BucketName) -> Finding:
+    """A finding that names a single row.
+
+    ``row`` needs only its key columns. ``{}`` in ``text`` stands for what the row describes.
+    """
+    number = row.get("id" if table == "buckets" else "bucket_id")
+    subject = _SUBJECTS.get(table, f"an entry of the table {table}").format(**row)
+    if table in OF_LISTS and number:
+        subject = subject.removesuffix(f" of upload number {row['list']}")
+    if table == "usage" and number:
+        subject = "the quota"
+    key = row["key"].decode(errors="replace") if number and "key" in row else None
+    return Finding(
+        kind, text.format(subject), bucket_name(number) if number else None, key, row.get("version")
+    )

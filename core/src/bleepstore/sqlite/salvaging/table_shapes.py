@@ -118,7 +118,7 @@ BUCKET_OWNERS = Shape(
 )
 BUCKET_NAMES = Shape("sqlite_autoindex_buckets_1", [*_texts("name"), Column("id", "INTEGER")], ("name",))
 """Indexes that are further copies of the names and owners of buckets."""
-SEAL_PROGRESS = Shape(
+CHECKSUM_PROGRESS = Shape(
     "seal_progress",
     [
         *(Column(name, "INTEGER") for name in ("form", "restored", "tables")),
@@ -130,12 +130,14 @@ SEAL_PROGRESS = Shape(
 
 
 @cache
-def seal_shapes() -> Mapping[str, Shape]:
-    shapes = {SEAL_PROGRESS.name: SEAL_PROGRESS}
-    for table, sealed in CHECKSUMMED.items():
-        typed = (column.split() for column in f"{sealed.typed_keys}, seal INTEGER, mark TEXT".split(", "))
+def checksum_shapes() -> Mapping[str, Shape]:
+    shapes = {CHECKSUM_PROGRESS.name: CHECKSUM_PROGRESS}
+    for table, checksummed in CHECKSUMMED.items():
+        typed = (
+            column.split() for column in f"{checksummed.typed_keys}, seal INTEGER, mark TEXT".split(", ")
+        )
         columns = [Column(name, kind) for name, kind in typed]
-        shapes[f"{table}_seals"] = Shape(f"{table}_seals", columns, sealed.keys.split(", "))
+        shapes[f"{table}_seals"] = Shape(f"{table}_seals", columns, checksummed.keys.split(", "))
     return shapes
 
 

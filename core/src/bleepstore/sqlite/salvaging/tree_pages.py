@@ -53,18 +53,18 @@ class TreePage:
         return int.from_bytes(self._data[at : at + 2])
 
     def _read_cells(self) -> list[Cell | None]:
-        """The sizes of the cells must add up to the used space. This also corrects a damaged count."""
+        """Read the cells. Their sizes must add up to the used space, which also corrects a damaged count."""
         count = self._number_at(self._start + 3)
         content = self._number_at(self._start + 5) or 65536
         used = self._used_bytes(content)
-        room = (len(self._data) - self._pointers) // 2
-        cells = [self._cell(index) for index in range(min(count, room))]
+        max_cells = (len(self._data) - self._pointers) // 2
+        cells = [self._cell(index) for index in range(min(count, max_cells))]
         total = sum(cell.size for cell in cells if cell is not None)
         if total == used and all(cells):
             return cells
         counted: list[Cell | None] = []
         total = 0
-        while total < used and len(counted) < room and (cell := self._cell(len(counted))) is not None:
+        while total < used and len(counted) < max_cells and (cell := self._cell(len(counted))) is not None:
             counted.append(cell)
             total += cell.size
         if total == used and (counted or not any(cells)):
@@ -139,7 +139,7 @@ class TreePage:
 
 
 def tree_page(file: PageFile, number: int) -> TreePage | None:
-    """Returns ``None`` if the page is missing or does not belong to a b-tree."""
+    """Read a page of a b-tree. Returns ``None`` if the page is missing or of another kind."""
     data = file.read(number)
     kinds = (INDEX_INTERIOR, TABLE_INTERIOR, INDEX_LEAF, TABLE_LEAF)
     if data is None or data[100 if number == 1 else 0] not in kinds:
@@ -148,7 +148,7 @@ def tree_page(file: PageFile, number: int) -> TreePage | None:
 
 
 def record_values(payload: bytes) -> list[Any] | None:
-    """See :meth:`TreePage.record`."""
+    """Decode the values of a payload, like :meth:`TreePage.record`."""
     try:
         return _values(payload)
     except (IndexError, struct.error):

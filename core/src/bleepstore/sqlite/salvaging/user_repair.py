@@ -1,4 +1,4 @@
-"""Takes older users, groups and policies, and turns off the access keys whose rights are not certain."""
+"""Takes older users, groups and policies, and turns off the access keys whose permissions are not certain."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from bleepstore.sqlite.salvaging.table_shapes import IAM_RECORDS
 
 
 def repair_users(rows: Import) -> None:
-    """An older policy may allow more than the lost one, and a missing one may have denied something."""
+    """Fill the gaps with older records, and turn off the access keys whose permissions are uncertain.
+
+    An older policy may allow more than the lost one, and a missing one may have denied something.
+    """
     if not rows.tables["iam"].has_gaps:
         return
     older = set()
@@ -33,10 +36,10 @@ def repair_users(rows: Import) -> None:
         user = UserRecord.load(body)
         for key in user.keys:
             rows.add("iam", {"name": key_document(key.id), "seq": 1, "body": user.name.encode()})
-        has_certain_rights = certain_groups.issuperset(user.groups) and are_certain(
+        has_certain_permissions = certain_groups.issuperset(user.groups) and are_certain(
             [*user.attached, user.boundary]
         )
-        if name in older or not has_certain_rights:
+        if name in older or not has_certain_permissions:
             _turn_off_keys(rows, name, user)
 
 

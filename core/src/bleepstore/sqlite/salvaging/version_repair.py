@@ -38,7 +38,7 @@ class OlderVersions:
     """Adds the older rows of versions and uploads, unless something shows that they were deleted."""
 
     def __init__(self, rows: Import, was_removed: Callable[[str], bool]) -> None:
-        """``was_removed`` returns whether the server has removed the file of a blob."""
+        # ``was_removed`` returns whether the server has removed the file of a blob.
         self._rows = rows
         self._was_removed = was_removed
         self._has_copies = rows.has_copies()
@@ -81,7 +81,9 @@ class OlderVersions:
         return any(self._is_deleted(span["blob"], is_inline=bool(span["inline"])) for span in blobs)
 
     def _add_version(self, row: Row) -> None:
-        """A ``seq`` identifies a version in the whole store, also after it has moved between the tables.
+        """Add the older row of a version, unless the store has that version already.
+
+        A ``seq`` identifies a version in the whole store, also after it has moved between the tables.
 
         In a store with snapshots or forks, it identifies a version only in its bucket.
         """
@@ -202,7 +204,10 @@ def hold_versions(rows: Import) -> None:
 
 
 def _reattach_locks(rows: Import, locks: list[Row]) -> None:
-    """A lock loses its version if a bit in the key of either row has changed. Its ``seq`` still finds it."""
+    """Attach locks to their versions again, by ``seq``.
+
+    A lock loses its version if a bit in the key of either row has changed.
+    """
     by_seq = {lock["seq"]: lock for lock in locks}
     versions = f"SELECT * FROM {VERSIONS.format('bucket_id, key, seq, version')}"
     written = " WHERE seq > bucket_id" * rows.has_copies()  # a copied row has the seq, but never the lock

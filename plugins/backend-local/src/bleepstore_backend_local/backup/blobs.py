@@ -81,7 +81,7 @@ class BlobCopy:
         """The objects with damaged or missing data, after :meth:`run`."""
         self.faulty_inline: list[str] = []
         """The faulty blobs that are in the database."""
-        self._blobs = self._new = self._new_bytes = self._mended = 0
+        self._blobs = self._new = self._new_bytes = self._repaired = 0
         self._faults: dict[str, str] = {}
         """The error of each damaged or missing blob, by name."""
 
@@ -94,7 +94,7 @@ class BlobCopy:
     def changes(self) -> str:
         """A summary of the copied files. Small objects are in the database and have no files."""
         new = f"; {counted(self._new, 'new file')}" if self._new else ""
-        return f"{new}; {counted(self._mended, 'damaged file')} replaced" if self._mended else new
+        return f"{new}; {counted(self._repaired, 'damaged file')} replaced" if self._repaired else new
 
     def _progress(self) -> str:
         return (
@@ -155,7 +155,7 @@ class BlobCopy:
         """The number of bytes that were copied for each blob."""
         return await asyncio.to_thread(lambda: list(pool.map(self._bring, blobs)))
 
-    def _bring(self, blob: Blob, *, anew: bool = False) -> int:
+    def _bring(self, blob: Blob, *, overwrite: bool = False) -> int:
         """Link or copy a blob. Returns the number of bytes.
 
         Errors of a single source file are recorded in ``_faults``. Raises OSError for others.
@@ -163,7 +163,7 @@ class BlobCopy:
         source = self._source.path(blob.name)
         target = self._target.path(blob.name)
         size = blob.size + trailer_size(blob.size)
-        if not anew and is_present(target) and target.stat().st_size == size:
+        if not overwrite and is_present(target) and target.stat().st_size == size:
             return 0
         try:
             if fault := fault_of_file(source, blob):
@@ -202,16 +202,16 @@ class BlobCopy:
             await self._target.verify(blob)
         except StorageFault as fault:
             self._faults.setdefault(blob.name, str(fault))
-            await self._mend(blob)
+            await self._repair(blob)
 
-    async def _mend(self, blob: Blob) -> None:
+    async def _repair(self, blob: Blob) -> None:
         """Replace a damaged copy. The source must be intact, or it could bring damage to other blocks."""
         if not await self._bring_again(blob):
             await self._fetch(blob)
         if blob.name not in self._faults:
             try:
                 await self._target.verify(blob)
-                self._mended += 1
+                self._repaired += 1
             except StorageFault as fault:
                 self._faults[blob.name] = str(fault)
 
@@ -224,7 +224,7 @@ class BlobCopy:
         except (StorageFault, OSError):
             return False
         del self._faults[blob.name]
-        await asyncio.to_thread(self._bring, blob, anew=True)
+        await asyncio.to_thread(self._bring, blob, overwrite=True)
         return True
 
 
@@ -233,8 +233,8 @@ class RestoringCopy(BlobCopy):
 
     _restores = True
 
-    def _bring(self, blob: Blob, *, anew: bool = False) -> int:
-        return retried(partial(super()._bring, blob, anew=anew), self._source.path(blob.name))
+    def _bring(self, blob: Blob, *, overwrite: bool = False) -> int:
+        return retried(partial(super()._bring, blob, overwrite=overwrite), self._source.path(blob.name))
 
     def _is_lost(self, error: OSError) -> bool:
         return error.errno == errno.ENOENT and is_present(Path(self._source.root))  # it may be unmounted

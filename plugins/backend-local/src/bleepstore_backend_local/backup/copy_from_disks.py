@@ -48,7 +48,10 @@ class GatheringCopy(BlobCopy):
     """The number of files that the store has lost, and that are intact in the backup."""
 
     async def run(self, *, is_node: bool = False) -> int:
-        """``is_node``: the source has only its share of the files, and its cluster repairs that."""
+        """Copy all blobs, and return the exit code.
+
+        With ``is_node``, the source has only its share of the files, and its cluster repairs losses.
+        """
         self._looks_for_losses = self._is_update and not is_node
         self._unreachable: dict[str, StorageFault] = {}
         try:
@@ -57,7 +60,10 @@ class GatheringCopy(BlobCopy):
             await self._source.stop()
 
     async def _source_disks(self) -> DiskSet | None:
-        """The list is looked for each time, because the second disk may be added during the backup."""
+        """The disks of the store, or ``None`` if it has only one.
+
+        Each call looks for the list again, because a second disk may be added during the backup.
+        """
         if self._disks is None and os.access(f"{self._source.root}/{DISK_LIST}", os.F_OK):
             await self._source.attach(store_id(self._database))
             self._disks = self._source.disk_set()
@@ -85,7 +91,10 @@ class GatheringCopy(BlobCopy):
             self.only_in_backup += 1
 
     async def _lost_in_store(self, blobs: Sequence[Blob]) -> set[str]:
-        """While a disk is missing, no file is known to be lost."""
+        """The names of the blobs that are on no disk.
+
+        While a disk is missing, no file is known to be lost.
+        """
         present = await asyncio.to_thread(files_on, blobs, self._source)
         absent = [blob for blob in blobs if blob.name not in present]
         if absent and await self._source_disks() is not None:

@@ -82,7 +82,10 @@ async def copy_from_backup(backup: StorageBackend, store: LocalBackend, blob: Bl
 
 
 async def replace_from_backup(backup: StorageBackend, store: LocalBackend, blob: Blob) -> str:
-    """:func:`copy_from_backup` for a damaged file, which is quarantined only if the backup's is intact."""
+    """Replace a damaged file, like :func:`copy_from_backup`.
+
+    The file is quarantined only if the backup's copy is intact.
+    """
     if fault := await _fault_in_backup(backup, blob):
         return fault
     await store.set_aside(blob.name, Aside.QUARANTINE)

@@ -56,7 +56,10 @@ def _disks_below(device: int) -> set[str]:
 
 
 def _whole_disks(link: Path) -> set[str]:
-    """A partition is a folder in its disk. A logical volume or a RAID lists its devices in ``slaves``."""
+    """The whole disks below a block device.
+
+    A partition is a folder in its disk. A logical volume or a RAID lists its devices in ``slaves``.
+    """
     try:
         device = link.resolve(strict=True)
     except OSError:

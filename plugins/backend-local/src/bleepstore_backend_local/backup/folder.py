@@ -114,13 +114,13 @@ def id_of_objects(objects: Path) -> str:
 
 
 def check_owner(database: Path) -> None:
-    """Raises CommandFailed if the server could not read the files of this process."""
+    """Check that the server could read the files that this process writes. Raises CommandFailed."""
     if not is_own(database):
         raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
 
 
 def check_outside(folder: Path) -> None:
-    """Raises CommandFailed if a folder is among the files of a disk, which scrub and drains move."""
+    """Refuse a folder among the files of a disk, which scrub and drains move. Raises CommandFailed."""
     names = ("blobs", "tmp", "journal", *(where.value for where in Aside))
     real = folder.resolve()
     for parent in (real, *real.parents):
@@ -131,7 +131,7 @@ def check_outside(folder: Path) -> None:
 
 
 def check_objects(objects: Path, store: str) -> None:
-    """Raises CommandFailed if a folder does not belong to the store."""
+    """Check that a folder of objects belongs to the store. Raises CommandFailed."""
     if id_of_objects(objects) != store:
         raise CommandFailed(
             f"{objects}: does not hold the objects of this store: mount its disk, or give the configuration "
@@ -150,7 +150,7 @@ class Contents(NamedTuple):
 
 
 def summary(database: Path) -> Contents:
-    """Raises sqlite3.Error."""
+    """Count the objects and bytes in a database. Raises sqlite3.Error."""
     versions = (
         "SELECT bucket_id, size FROM current UNION ALL SELECT bucket_id, size FROM history WHERE NOT marker"
     )
@@ -176,7 +176,7 @@ def key_reminders(database: Path, *, has_root_key: bool = False) -> list[str]:
 
 
 def check_names(database: Path) -> None:
-    """Raises CommandFailed if the name of a blob is a path to another folder.
+    """Refuse a database in which the name of a blob is a path to another folder. Raises CommandFailed.
 
     Otherwise a person who can change a backup could make the restored server delete any file of its user.
     """
@@ -189,7 +189,7 @@ def check_names(database: Path) -> None:
 
 
 def create_private(path: Path) -> None:
-    """Create an empty file, unless it exists. On Windows, ``touch`` would give it its folder's rights."""
+    """Create an empty file, unless it exists. On Windows, ``touch`` would use the folder's permissions."""
     os.close(file_calls.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
 
 
@@ -204,7 +204,7 @@ def copy_file(source: Path, target: Path) -> None:
 
 @contextlib.contextmanager
 def failures(where: Path) -> Iterator[None]:
-    """Raise CommandFailed instead of the errors of disks, the database and the backend."""
+    """Convert the errors of disks, the database and the backend to CommandFailed."""
     try:
         yield
     except OSError as error:

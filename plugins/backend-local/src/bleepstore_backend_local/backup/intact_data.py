@@ -33,8 +33,8 @@ async def keep_good_data(folder: Path, new: Path, damaged: Sequence[Holder]) -> 
     earlier = folder / DATABASE
     blobs = {holder.blob for holder in damaged}
     lines = []
-    if mended := await asyncio.to_thread(_mend_inline, earlier, new, blobs):
-        lines.append(f"The backup keeps its intact copy of {counted(mended, 'small object')}.")
+    if repaired := await asyncio.to_thread(_repair_inline, earlier, new, blobs):
+        lines.append(f"The backup keeps its intact copy of {counted(repaired, 'small object')}.")
     known = await Scan(earlier).known([*blobs])
     rewritten = [holder for holder in damaged if holder.blob not in known]
     if await asyncio.to_thread(_loses_version, earlier, new, rewritten):
@@ -46,9 +46,9 @@ async def keep_good_data(folder: Path, new: Path, damaged: Sequence[Holder]) -> 
     return lines
 
 
-def _mend_inline(earlier: Path, new: Path, blobs: Collection[str]) -> int:
+def _repair_inline(earlier: Path, new: Path, blobs: Collection[str]) -> int:
     """Copy the intact data of small objects to the new database. Returns their number."""
-    mended = 0
+    repaired = 0
     with (
         contextlib.closing(connect(earlier, read_only=True)) as source,
         contextlib.closing(connect(new, read_only=False)) as target,
@@ -59,8 +59,8 @@ def _mend_inline(earlier: Path, new: Path, blobs: Collection[str]) -> int:
                     target.execute(
                         "REPLACE INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc, data)
                     )
-                    mended += 1
-    return mended
+                    repaired += 1
+    return repaired
 
 
 def _loses_version(earlier: Path, new: Path, objects: Sequence[Holder]) -> bool:

@@ -44,7 +44,7 @@ from bleepstore_backend_local.backup.missing_inline import (
     NO_INTACT_COPY,
     SavedDatabases,
     databases_in_folder,
-    mend_inline,
+    repair_inline,
     usable_states,
 )
 from bleepstore_backend_local.backup.missing_keys import RestoredKeys, SavedKeys, keys_in_folder, restore_keys
@@ -65,7 +65,7 @@ class Backups(NamedTuple):
 
 class MissingFiles:
     def __init__(self, services: Services, store: LocalBackend, backups: Sequence[StorageBackend]) -> None:
-        """``store``: the disks of this server or node. ``services.storage`` also reads from other nodes."""
+        # ``store`` has the disks of this server or node. ``services.storage`` also reads from other nodes.
         self._services = services
         self._store = store
         self._backups = backups
@@ -82,8 +82,8 @@ class MissingFiles:
     async def run(self, suspects: Collection[str], *, read_all: bool) -> None:
         """Open each file, and read ``suspects`` completely. Raises StorageFault, MetadataUnavailable."""
 
-        async def mend(blob: Blob) -> None:
-            if fault := await self._mend(blob, read=read_all or blob.name in suspects):
+        async def repair(blob: Blob) -> None:
+            if fault := await self._repair(blob, read=read_all or blob.name in suspects):
                 self.lacking[blob.name] = fault
             elif blob.name in suspects:
                 self.whole.add(blob.name)
@@ -95,12 +95,12 @@ class MissingFiles:
             if blob.name not in self.lacking:
                 batch[blob.name] = blob
             if len(batch) == BATCH:
-                await in_groups(mend, [*batch.values()])
+                await in_groups(repair, [*batch.values()])
                 batch.clear()
-        await in_groups(mend, [*batch.values()])
+        await in_groups(repair, [*batch.values()])
 
-    async def _mend(self, blob: Blob, *, read: bool) -> str:
-        """Returns why the blob is still missing or damaged, or an empty text."""
+    async def _repair(self, blob: Blob, *, read: bool) -> str:
+        """Restore a blob if it is missing or damaged. Returns the remaining fault, or an empty text."""
         try:
             if read:
                 await self._store.verify(blob)
@@ -128,7 +128,10 @@ class MissingFiles:
     async def _from_backups(
         self, bring: Callable[[StorageBackend, LocalBackend, Blob], Awaitable[str]], blob: Blob
     ) -> str:
-        """Returns the fault of the first backup, if none has the blob intact."""
+        """Take a blob from the first backup that has it intact.
+
+        Returns an empty text, or the fault of the first backup if none has it.
+        """
         faults = []
         for backup in self._backups:
             faults.append(await bring(backup, self._store, blob))
@@ -192,8 +195,8 @@ async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -
         advice = [backups.advice] if backups.advice and files.lacking else []
         inline = InlineMending(services, database)
         try:
-            await mend_inline(inline, backups.databases)
-        finally:  # the files are back, also if a cluster refuses the small objects
+            await repair_inline(inline, backups.databases)
+        finally:  # the files are back, even if a cluster refuses the small objects
             await damage.update(files.whole | inline.mended, (), is_all_read=False)
         files.lacking |= dict.fromkeys(inline.lacking, NO_INTACT_COPY)
         holders = await services.metadata.holders([*files.lacking]) if files.lacking else ()
@@ -204,7 +207,7 @@ async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -
 
 
 def check_store(database: Path) -> None:
-    """Raises CommandFailed if this process cannot add files to the store, and OSError."""
+    """Check that this process can add files to the store. Raises CommandFailed, OSError."""
     if not is_present(database):
         raise CommandFailed(f"{database}: there is no store: to create it, run restore without --missing")
     check_owner(database)
@@ -213,7 +216,10 @@ def check_store(database: Path) -> None:
 
 
 async def _check_disks(store: LocalBackend) -> None:
-    """Raises CommandFailed. The files of a disk that comes back would be stored twice."""
+    """Refuse to restore while a disk is missing. Raises CommandFailed.
+
+    If the disk came back, its files would be stored twice.
+    """
     for disk in await store.disks():
         if disk.fault and disk.state != "drained":
             raise CommandFailed(

@@ -50,14 +50,17 @@ def databases_in_folder(folder: Path) -> SavedDatabases:
     return databases
 
 
-async def mend_inline(mending: InlineMending, saved: SavedDatabases) -> None:
-    """Reads only as many backups as are needed. Raises CommandFailed, and the errors of ``failures``."""
-    await mending.find_damage()
-    async with contextlib.aclosing(saved(mending.lacking)) as backups:
-        while mending.lacking and (backup := await anext(backups, None)):
+async def repair_inline(repair: InlineMending, saved: SavedDatabases) -> None:
+    """Repair the damaged small objects from backups.
+
+    Reads only as many backups as are needed. Raises CommandFailed, and the errors of ``failures``.
+    """
+    await repair.find_damage()
+    async with contextlib.aclosing(saved(repair.lacking)) as backups:
+        while repair.lacking and (backup := await anext(backups, None)):
             try:
                 with unless_damaged():
-                    await mending.take_from(backup[1])
+                    await repair.take_from(backup[1])
             except MetadataBusy as error:
                 raise CommandFailed(
                     f"small objects cannot be mended now: {error}. Then run the same command again"

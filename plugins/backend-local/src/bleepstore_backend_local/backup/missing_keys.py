@@ -44,7 +44,7 @@ async def keys_in_folder(folder: Path, settings: EncryptionSettings) -> SavedKey
 
 
 async def restore_keys(services: Services, backups: SavedKeys) -> RestoredKeys:
-    """Reads only as many backups as are needed.
+    """Replace the broken data keys from backups. Reads only as many backups as are needed.
 
     Raises MetadataFailed, MetadataUnavailable, MetadataBusy, OSError, sqlite3.Error.
     """

@@ -29,7 +29,7 @@ class Retries:
         self._backoff = Backoff(RETRY_TIME / 120, RETRY_TIME / 8)
 
     def next_delay(self) -> float | None:
-        """Call this after an error. Returns the seconds until the next attempt, or ``None`` at the end."""
+        """The seconds to wait after an error, or ``None`` if no attempt is left."""
         now = time.monotonic()
         self._end = self._end or now + RETRY_TIME
         return min(self._backoff.next_delay(), self._end - now) if now < self._end else None

@@ -37,7 +37,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def _check_order(options: Namespace) -> None:
-    """Raises CommandFailed."""
+    """Refuse a URL in the place of the data directory. Raises CommandFailed."""
     if is_url(options.directory or ""):
         raise CommandFailed("the data directory comes first, then the backups: bleepstore restore DIR URL")
 

@@ -25,11 +25,14 @@ class RestoredDamage(NamedTuple):
 
     @classmethod
     async def of(cls, copy: BlobCopy, saved: SavedDatabases) -> RestoredDamage:
-        """Raises CommandFailed, and the errors of ``failures``."""
+        """Collect the damage that a copy has found. Raises CommandFailed, and the errors of ``failures``."""
         return cls([*copy.faulty_blobs], copy.damaged, await last_intact(copy.faulty_inline, saved))
 
     def lines(self, backup: str, command: str) -> Iterator[str]:
-        """``backup``: the name of the restored one. ``command``: ``restore --missing`` for the new store."""
+        """Lines that list the unreadable objects, and say how to get them back.
+
+        ``backup`` is the name of the restored backup. ``command`` is ``restore --missing`` for the new store.
+        """
         if not (objects := {*map(describe_holder, self.holders)}):
             return
         yield f"{counted(len(objects), 'object')} of {backup} cannot be read:"
@@ -49,7 +52,10 @@ class RestoredDamage(NamedTuple):
     async def record(
         self, open_store: Callable[..., AbstractAsyncContextManager[Services]], backup: Sequence[str]
     ) -> None:
-        """``backup``: the arguments that name the backup in remedies. The new store knows no backup yet."""
+        """Record the damaged objects as problems of the new store.
+
+        The new store knows no backup yet, so ``backup`` has the arguments that name it in remedies.
+        """
         if not self.blobs:
             return
         async with open_store(shared=True) as services:

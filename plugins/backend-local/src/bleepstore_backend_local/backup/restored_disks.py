@@ -19,9 +19,10 @@ from bleepstore_backend_local.disks.timed_calls import in_time
 
 
 def check_disks(root: Path, store: str, folders: Sequence[Path]) -> None:
-    """Call this before anything is changed. ``store``: the id of the backup.
+    """Check that the further disks are usable, and have no files of another store.
 
-    Raises CommandFailed, OSError, BackendFailed.
+    Call this before anything is changed. ``store`` is the store id in the backup. Raises CommandFailed,
+    OSError, BackendFailed.
     """
     for folder in folders:
         in_time(check_usable, folder)

@@ -113,7 +113,10 @@ async def record_damage(options: Namespace, node: Services | None, blobs: Sequen
 
 
 def end_backups(options: Namespace, given: str, database: Path) -> int:
-    """``--ended``. It does not touch the destination. Raises CommandFailed, OSError."""
+    """Record that the backups to a place have ended, for ``--ended``.
+
+    The destination is not touched. Raises CommandFailed, OSError.
+    """
     check_owner(database)
     runs = recorded_runs(database.parent)
     # A store that was copied from another system has places that are not absolute paths here.

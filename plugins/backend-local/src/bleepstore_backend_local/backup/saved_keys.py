@@ -57,9 +57,10 @@ def _tests(
 async def keys_of_backup(
     folder: Path, settings: EncryptionSettings | None = None, blobs: StorageBackend | None = None
 ) -> list[KeyRow]:
-    """With ``settings``, the keys that no checksum proves are tested. Raises sqlite3.Error.
+    """Read the data keys of a backup. Raises sqlite3.Error.
 
-    ``blobs``: where the blobs are, if they are not in ``folder``.
+    With ``settings``, the keys that no checksum proves are tested. ``blobs`` has the blobs, if they are not
+    in ``folder``.
     """
     with contextlib.closing(connect(folder / DATABASE, read_only=True)) as database:
         rows = await read_keys(query_of(database), None)
@@ -69,7 +70,7 @@ async def keys_of_backup(
 async def check_restored_keys(
     folder: Path, settings: EncryptionSettings, blobs: StorageBackend | None = None
 ) -> KeyReport:
-    """Raises sqlite3.Error."""
+    """Report the faulty and the unchecked data keys of a backup. Raises sqlite3.Error."""
     rows = await keys_of_backup(folder, settings, blobs)
     lines = [
         f"The data key {row.key.id} is {row.state} in the backup, so its objects cannot be read: restore "
@@ -81,9 +82,10 @@ async def check_restored_keys(
 
 
 async def keep_intact_keys(folder: Path, new: Path, store: Path, settings: EncryptionSettings) -> KeyReport:
-    """Call this when the blobs are copied, before the database ``new`` replaces that of the backup.
+    """Put the backup's data keys into the database ``new`` where the store's are not intact.
 
-    ``store``: the directory of the store's database. Raises OSError, sqlite3.Error.
+    Call this after the blobs are copied, and before ``new`` replaces the backup's database. ``store`` is the
+    directory of the store's database. Raises OSError, sqlite3.Error.
     """
     saved: dict[str, KeyRow] = {}
     if is_present(folder / DATABASE):
@@ -125,7 +127,10 @@ async def _judge(
 
 
 def _needs_saved_form(row: KeyRow, saved: KeyRow | None) -> bool:
-    """A store that was rolled back lacks keys, but none of its objects needs them."""
+    """Whether the backup must keep its own form of a key.
+
+    A store that was rolled back lacks keys, but none of its objects needs them.
+    """
     if saved is None or row.state == "intact" or row.checksum == saved.checksum:
         return False
     return row.state != "missing" or row.is_needed

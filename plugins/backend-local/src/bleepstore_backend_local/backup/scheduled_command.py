@@ -18,7 +18,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Make a scheduled backup, and report its progress to the server. Raises CommandFailed."""
     options.every = int(section_of(options).every)
     options.target_files = None
     threading.Thread(target=_report_progress, args=(options,), daemon=True).start()
@@ -29,7 +29,10 @@ def run(options: Namespace) -> int:
 
 
 def _report_progress(options: Namespace) -> None:
-    """A run advances if it exchanges bytes with the target, or has computed for another two seconds."""
+    """Write a line for the server whenever the run has advanced.
+
+    A run advances if it exchanges bytes with the target, or has computed for another two seconds.
+    """
     before = None
     while True:
         files = options.target_files

@@ -45,7 +45,7 @@ class BackupSettings:
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Validate the settings. Raises ValueError."""
         if self.to and self.key_file is None:
             raise ValueError("set key_file too; `bleepstore key create FILE` creates one")
         if self.every < 1000:
@@ -62,7 +62,7 @@ class BackupSettings:
                 raise ValueError("every: must be whole days if `at` is set; remove it for one backup a day")
 
     def daily_share(self) -> tuple[int, int] | None:
-        """``check_share`` as numerator and denominator, if it is set. Raises ValueError."""
+        """Parse ``check_share`` into numerator and denominator, if it is set. Raises ValueError."""
         if not self.check_share:
             return None
         match = re.fullmatch(r"([0-9]{1,4})(?:(?:\.([0-9]{1,2}))? ?%|/([1-9][0-9]{0,3}))", self.check_share)

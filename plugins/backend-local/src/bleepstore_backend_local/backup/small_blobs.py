@@ -179,7 +179,10 @@ class _RestoredFile(LocalStaged):
     """The bytes are synced before the file gets its name, because a resumed restore keeps each named file."""
 
     def write_blocking(self, data: bytes | memoryview) -> None:
-        """It needs no entry in the journal, because a resumed restore empties ``tmp/``."""
+        """Write and publish the whole file.
+
+        It needs no entry in the journal, because a resumed restore empties ``tmp/``.
+        """
         try:
             with faults(self.name):
                 self._file = self._backend.create(self._temporary)
@@ -192,4 +195,4 @@ class _RestoredFile(LocalStaged):
             raise
 
     def _sync_name(self, folder: str) -> None:
-        """The restore syncs each folder once, at its end."""
+        """Do nothing, because the restore syncs each folder once, at its end."""

@@ -38,7 +38,10 @@ class UnusedFiles(NamedTuple):
 
 
 async def unused_files(database: Path, objects: Path) -> UnusedFiles:
-    """Raises OSError, BackendFailed, MetadataUnavailable."""
+    """Count the files on further disks that no row names.
+
+    Raises OSError, BackendFailed, MetadataUnavailable.
+    """
     scan = Scan(database)
     files = 0
     size = 0

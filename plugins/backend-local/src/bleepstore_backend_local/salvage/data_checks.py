@@ -50,7 +50,7 @@ class DataChecks:
         """Each list belongs to one version, so one of the rows that name such a list is damaged."""
 
     def run(self) -> None:
-        """Raises OSError, sqlite3.Error."""
+        """Check the data of all versions, annotations and open uploads. Raises OSError, sqlite3.Error."""
         for table in ("current", "history"):
             for row in self._in_batches(table, "bucket_id, key, seq"):
                 self._check_row(table, row)
@@ -150,7 +150,10 @@ class DataChecks:
         self._rows.about(row, kind, text)
 
     def _has_foreign_etag(self, row: Row) -> bool:
-        """Imports and replicas keep the ETag of their source, which need not be an MD5 of these parts."""
+        """Whether a version is an import or a replica.
+
+        These keep the ETag of their source, which need not be an MD5 of their parts.
+        """
         is_imported = (
             not row["parts"] and row["etag"].rpartition("-")[2].isdigit() and row["etag"][32:33] == "-"
         )
@@ -165,7 +168,7 @@ class DataChecks:
         )
 
     def _is_plain(self, attributes: Attributes) -> bool:
-        """Raises Unproven if the data key is missing."""
+        """Whether the data is stored unencrypted. Raises Unproven if the data key is missing."""
         encryption = attributes.encryption
         if encryption is None or blob_key(encryption) is None:
             return True
@@ -317,7 +320,7 @@ def _by_part(spans: Sequence[Row]) -> list[list[Row]]:
 
 
 def _etag_of_parts(etags: Sequence[str]) -> str:
-    """Empty if one of them is damaged."""
+    """The multipart ETag for the ETags of parts; empty if one of them is damaged."""
     try:
         joined = bytes.fromhex("".join(etags))
     except ValueError:

@@ -6,6 +6,7 @@ import errno
 import hashlib
 import io
 import os
+import re
 import sqlite3
 import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -14,7 +15,7 @@ from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
 from bleepstore.metadata import DataKey, Encryption
-from bleepstore.metadata.encryption import SSE_C, SSE_KMS, SSE_S3
+from bleepstore.metadata.encryption import BLOCK, SSE_C, SSE_KMS, SSE_S3, TAG
 from bleepstore.metadata.write_times import time_in_name
 from bleepstore.objects.encryption.ciphers import CIPHER, STORED_BLOCK, ObjectKey
 from bleepstore.objects.labels import UNKNOWN_CONTEXT
@@ -22,7 +23,6 @@ from bleepstore.storage import Damaged
 
 from bleepstore_backend_local.blobs.format import FOOTER
 from bleepstore_backend_local.salvage.found_files import FoundFile
-from bleepstore_backend_local.salvage.plain_bytes import is_surely_plain, plain_size
 from bleepstore_backend_local.salvage.source_files import SourceFiles
 
 _CONTEXTS = " UNION ".join(
@@ -30,6 +30,14 @@ _CONTEXTS = " UNION ".join(
     for table in ("current", "history", "uploads")
 )
 """The encryption contexts of SSE-KMS that rows still have."""
+MIN_SAVING = 5
+"""Fewer than one in 2**39 of all byte strings can be compressed by this many bytes."""
+_COMPRESSED = re.compile(
+    rb"\x1f\x8b\x08[\x00-\x1f]|BZh[1-9]1AY|\xfd7zXZ|\x28\xb5\x2f\xfd|\x04\x22\x4d\x18|PK\x03\x04|7z\xbc\xaf|Rar!"
+    rb"|\xff\xd8\xff[\xe0\xe1\xdb]|\x89PNG|GIF8|RIFF|....ftyp|\x1a\x45\xdf\xa3|OggS|fLaC|%PDF|PAR1",
+    re.DOTALL,
+)
+"""gzip, bzip2, xz, zstd, LZ4, zip, 7z, RAR; JPEG, PNG, GIF, WebP, MP4, Matroska, Ogg, FLAC, PDF, Parquet."""
 
 
 class Unusable(Exception):
@@ -70,7 +78,7 @@ class FileExaminer:
         secrets: Mapping[str, bytes],
         plain_until: float,
     ) -> None:
-        """``secrets``: the unwrapped data keys. ``plain_until``: nothing was encrypted before this time."""
+        # ``secrets`` has the unwrapped data keys. Nothing was encrypted before the time ``plain_until``.
         self._database = database
         self._files = files
         self._secrets = secrets
@@ -79,7 +87,7 @@ class FileExaminer:
         self._plain_until = plain_until
 
     def examine(self, file: FoundFile) -> Examined:
-        """A usable file is in the new store afterwards. Raises Unusable, OSError."""
+        """Read a file, and put it into the new store if it is usable. Raises Unusable, OSError."""
         if not file.paths:
             query = "SELECT crc, data FROM inline WHERE blob = ?"
             crc, data = self._database.execute(query, (file.name,)).fetchone()
@@ -109,7 +117,10 @@ class FileExaminer:
         return Examined(file, size, size, _md5(opened.blocks()))
 
     def _is_before_encryption(self, file: FoundFile) -> bool:
-        """``rekey`` keeps the time in the name of a file, so the time of the file counts too."""
+        """Whether a file was written before the store encrypted anything.
+
+        ``rekey`` keeps the time in the name of a file, so the time of the file counts too.
+        """
         times = [time_in_name(file.name) or 0, *(path.stat().st_mtime * 1000 for path in file.paths)]
         return max(times) < self._plain_until
 
@@ -157,7 +168,7 @@ class FileExaminer:
 
 
 def _size_in_trailer(path: Path) -> int:
-    """0 if it cannot be read. Raises OSError unless the file is damaged."""
+    """The size in a file's trailer, or 0 if the file is damaged. Raises OSError for other faults."""
     try:
         with path.open("rb") as file:
             file.seek(max(file.seek(0, os.SEEK_END) - FOOTER.size, 0))
@@ -173,3 +184,21 @@ def _md5(pieces: Iterable[bytes]) -> str:
     for piece in pieces:
         md5.update(piece)
     return md5.hexdigest()
+
+
+def plain_size(stored: int) -> int | None:
+    """The size of the plain bytes of an encrypted blob; ``None`` if no encrypted blob has this size."""
+    blocks, rest = divmod(stored, BLOCK + TAG)
+    return None if 0 < rest <= TAG else blocks * BLOCK + max(rest - TAG, 0)
+
+
+def is_surely_plain(beginning: bytes, size: int) -> bool:
+    """Whether a blob of ``size`` bytes cannot have been encrypted by a server.
+
+    Ciphertext has no header and looks random. So it cannot be recognized, but most plain files can: they can
+    be compressed, or they begin like a compressed format. Ciphertext passes these tests less than once in 10
+    million files.
+    """
+    if plain_size(size) is None or _COMPRESSED.match(beginning):
+        return True
+    return len(zlib.compress(beginning, wbits=-15)) <= len(beginning) - MIN_SAVING

@@ -78,7 +78,10 @@ class FoundBucket:
 
 
 def _free_name(rows: Import, settings: Settings) -> str:
-    """A server would apply the settings of a configured bucket at its start, and may make it public."""
+    """A bucket name that is neither in use nor in the configuration.
+
+    A server would apply the settings of a configured bucket at its start, and may make it public.
+    """
     entries = (entry if isinstance(entry, str) else entry.name for entry in settings.buckets)
     configured = {entry.rpartition("/")[2].partition(":")[0] for entry in entries}
     names = (NAME if number == 1 else f"{NAME}-{number}" for number in count(1))
@@ -88,7 +91,7 @@ def _free_name(rows: Import, settings: Settings) -> str:
 
 
 def _first_account(rows: Import, settings: Settings, accounts: Accounts) -> str:
-    """The id that a server gives the first account (``auth.users.account_ids``)."""
+    """The id that a server gives the root account (``auth.users.account_ids``)."""
     db = rows.database
     recorded = db.execute("SELECT value FROM notes WHERE name = ?", (FIRST_ACCOUNT,)).fetchone()
     if known := settings.auth.user_id or (recorded and recorded[0]):

@@ -44,7 +44,7 @@ def find_files(rows: Import, files: SourceFiles) -> list[FoundFile]:
         db.execute(f"INSERT OR IGNORE INTO named SELECT blob FROM {table} WHERE blob IS NOT NULL")
     copies: dict[str, list[Path]] = {}
     for root in files.own:
-        # After rows were lost, `scrub --trash` takes their files for strangers.
+        # After rows were lost, `scrub --trash` treats their files as unknown files.
         trash = root.glob(f"{Aside.TRASH.value}/") if has_lost_versions(rows) else ()
         for folder in (*root.glob("blobs/[0-9a-f][0-9a-f]/"), *trash):
             for name in _names(folder):
@@ -71,7 +71,10 @@ def upload_of(file: FoundFile) -> str | None:
 
 
 def _number_of_parts(rows: Import, upload: str) -> int | None:
-    """The row of a completed upload is kept for some days, and its ETag ends with this number."""
+    """The number of parts of a completed upload, if it is known.
+
+    The row of a completed upload is kept for some days, and its ETag ends with this number.
+    """
     for row in rows.select("SELECT completed FROM uploads WHERE id = ? AND completed IS NOT NULL", upload):
         with contextlib.suppress(Undecodable, AttributeError, LookupError, ValueError):  # a damaged row
             return int(decode(row["completed"]).etag.split("-")[1])

@@ -88,7 +88,7 @@ def _join(parts: Sequence[FoundFile], unusable: Collection[str]) -> Iterator[_Jo
 
 
 def _shortened(key: str, name: str) -> str:
-    """A key that is too long with its prefix loses its end. The name of its file keeps it unique."""
+    """Cut the end of a key that is too long with its prefix. The name of its file keeps it unique."""
     encoded = key.encode()
     if len(encoded) <= MAX_KEY_BYTES:
         return key

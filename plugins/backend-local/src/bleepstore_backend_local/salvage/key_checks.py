@@ -20,7 +20,10 @@ from bleepstore_backend_local.salvage.old_store import OldStore
 
 
 def repair_data_keys(rows: Import, old: OldStore, settings: EncryptionSettings) -> None:
-    """Call this before the data of versions is checked. Raises sqlite3.Error."""
+    """Replace broken data keys with those of the backup.
+
+    Call this before the data of versions is checked. Raises sqlite3.Error.
+    """
     folders: Iterable[Path] = filter(None, (*old.objects, old.backup_objects))
     tests = KeyTests(query_of(rows.database), [*map(LocalBackend, folders)], settings)
     asyncio.run(_repair(rows, tests, old))

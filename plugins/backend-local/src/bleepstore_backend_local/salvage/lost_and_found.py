@@ -29,8 +29,9 @@ from bleepstore_backend_local.salvage.source_files import SourceFiles
 def fill_lost_and_found(
     rows: Import, files: SourceFiles, configuration: ServerConfiguration, recorded: Counter[int]
 ) -> None:
-    """``recorded``: the number of versions of each bucket in the damaged database, as far as it is known.
+    """Turn the usable files without rows into objects of a new bucket.
 
+    ``recorded`` has the number of versions of each bucket in the damaged database, as far as it is known.
     Raises CommandFailed, OSError, sqlite3.Error.
     """
     found = find_files(rows, files)

@@ -24,7 +24,7 @@ from bleepstore_backend_local.disks.timed_calls import absolute
 
 
 def check_folders(folders: Sequence[Path], new: Path) -> None:
-    """Raises CommandFailed unless the folders are empty and separate. One may be inside an old disk."""
+    """Check that the folders are empty and separate. One may be in an old disk. Raises CommandFailed."""
     earlier = [new.resolve()]
     for folder in folders:
         if not folder.is_dir() or {path.name for path in folder.iterdir()} - OF_THE_FILE_SYSTEM:
@@ -35,8 +35,8 @@ def check_folders(folders: Sequence[Path], new: Path) -> None:
         earlier.append(folder.resolve())
 
 
-def check_room(old: Sequence[Path], new: Sequence[Path]) -> None:
-    """Raises CommandFailed if the files that cannot be linked do not fit, before hours are spent on them."""
+def check_free_space(old: Sequence[Path], new: Sequence[Path]) -> None:
+    """Check that the files that cannot be linked will fit, before hours are spent. Raises CommandFailed."""
     free = {folder.stat().st_dev: shutil.disk_usage(folder).free for folder in new}
     copied = [disk for disk in old if disk.stat().st_dev not in free]
     needed = sum(file.lstat().st_size for disk in copied for file in disk.glob("blobs/*/*"))

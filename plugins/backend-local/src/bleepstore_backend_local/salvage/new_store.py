@@ -29,7 +29,7 @@ from bleepstore_backend_local.disks.folder_checks import OF_THE_FILE_SYSTEM
 from bleepstore_backend_local.salvage.data_checks import DataChecks
 from bleepstore_backend_local.salvage.key_checks import repair_data_keys
 from bleepstore_backend_local.salvage.lost_and_found import fill_lost_and_found
-from bleepstore_backend_local.salvage.new_disks import check_room, new_disks
+from bleepstore_backend_local.salvage.new_disks import check_free_space, new_disks
 from bleepstore_backend_local.salvage.old_store import OldStore
 from bleepstore_backend_local.salvage.salvage_report import REPORT, SalvageReport
 from bleepstore_backend_local.salvage.server_configuration import ServerConfiguration
@@ -66,7 +66,7 @@ def build(
     targets = [new / OBJECTS, *disks]
     with _emptied_on_failure(new), contextlib.ExitStack() as stack:
         if len(old.objects) > 1 and not old.is_node:  # nodes have copies of the same files
-            check_room(old.objects, targets)
+            check_free_space(old.objects, targets)
         _make_objects(new / OBJECTS, old.id)
         stack.enter_context(new_disks(new / OBJECTS, old.id, disks))
         create_private(new / REPORT)
@@ -129,7 +129,10 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: Server
 
 
 def _make_objects(objects: Path, store: str) -> None:
-    """The id comes first: with it, a server refuses to start until the database exists."""
+    """Lay out the folder of objects.
+
+    The id comes first: with it, a server refuses to start until the database exists.
+    """
     (objects / STORE_ID).touch(mode=0o600)
     (objects / STORE_ID).write_bytes(id_line(store, ONE_DISK).encode())
     _sync(objects / STORE_ID)

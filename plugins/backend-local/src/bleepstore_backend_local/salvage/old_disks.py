@@ -101,9 +101,10 @@ def _listed(root: Path) -> Sequence[ListedDisk] | None:
 
 
 def _named_mark(folder: Path, store: str) -> Mark:
-    """A disk with a damaged mark is accepted: the checksums of each file cover its name.
+    """Read the mark of a disk that the operator has named.
 
-    ``store``: the expected id, or an empty text for any.
+    A disk with a damaged mark is accepted, because the checksums of each file cover its name. ``store`` is
+    the expected id, or an empty text for any.
     """
     try:
         mark = in_time(read_mark, folder)
@@ -117,7 +118,10 @@ def _named_mark(folder: Path, store: str) -> Mark:
 
 
 def _why_missing(disk: ListedDisk, store: str) -> str:
-    """The path of ``root_dir`` in the mark does not matter: a copy of it may be salvaged."""
+    """Why a listed disk cannot be used, or an empty text.
+
+    The path of ``root_dir`` in the mark does not matter: a copy of it may be salvaged.
+    """
     try:
         mark = in_time(read_mark, disk.path)
     except OSError as error:

@@ -47,9 +47,9 @@ class OldStore(NamedTuple):
 def opened(
     database: Path, objects: Path, nodes: Sequence[Path], backup: Path | None, named: Sequence[Path]
 ) -> Iterator[OldStore]:
-    """No server can start with the store while the block runs. Raises CommandFailed, MetadataFailed, OSError.
+    """Open the damaged store. No server can start with it while the block runs.
 
-    ``named``: further disks that the lists may lack.
+    ``named`` has further disks that the lists may lack. Raises CommandFailed, MetadataFailed, OSError.
     """
     if backup is not None:
         check_backup_files(backup, to_restore=True)
@@ -81,7 +81,7 @@ def opened(
 
 
 def _id_of(objects: Path, named: Sequence[Path] = ()) -> str:
-    """If the first disk is dead, the further disks ``named`` have the id."""
+    """The id of the store. If the first disk is dead, it is read from the further disks ``named``."""
     try:
         store = id_in(objects)
     except OSError as error:
@@ -98,7 +98,7 @@ def _id_of(objects: Path, named: Sequence[Path] = ()) -> str:
 
 
 def _check_database(database: Path, trees: PageTrees, store: str) -> None:
-    """Raises CommandFailed if the database belongs to another store. Damage changes only a few digits."""
+    """Refuse a database of another store. Damage changes only a few digits of an id. Raises CommandFailed."""
     for state in TableRows(trees, "state").rows():
         other = state["store_id"]
         if (

@@ -135,7 +135,7 @@ def _other_recovery(options: Namespace) -> str:
 
 
 def _check_apart(new: Path, sources: Sequence[Path]) -> None:
-    """Raises CommandFailed. The new store can take the place of a dead first disk."""
+    """Refuse a new store inside a source, except in the place of a dead first disk. Raises CommandFailed."""
     for source in sources:
         if new.resolve().is_relative_to(source.resolve()) and not _is_empty(source):
             raise CommandFailed(

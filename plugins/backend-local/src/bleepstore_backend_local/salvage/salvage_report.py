@@ -27,7 +27,7 @@ class SalvageReport:
         return any(self.counts[kind] for kind in (LOST, OLDER, CHANGED, FOUND))
 
     def add(self, finding: Finding) -> None:
-        """Raises OSError."""
+        """Write a finding to the report, and print it unless there are too many. Raises OSError."""
         self.counts[finding.kind] += 1
         document = json.dumps({name: value for name, value in finding._asdict().items() if value is not None})
         self._file.write(f"{document}\n")

@@ -54,7 +54,7 @@ class SourceFiles:
         return next((path for path in others if path.exists()), first)
 
     def _target_for(self, source: Path) -> Path:
-        """The new disk that can have a hard link to a file, or else the one with the most room."""
+        """The new disk that can have a hard link to a file, or else the one with the most free space."""
         same = self._by_device.get(source.stat().st_dev)
         disk = same or max(self._targets, key=lambda target: shutil.disk_usage(target).free)
         return disk / "blobs" / source.name[-2:] / source.name

@@ -35,7 +35,7 @@ FOLDER = "downloaded-backup"
 
 @contextlib.contextmanager
 def with_backup_at_url(old: OldStore, options: Namespace) -> Iterator[OldStore]:
-    """Raises CommandFailed, and the errors of ``failures``."""
+    """Add the backup at a URL to the sources. Raises CommandFailed, and the errors of ``failures``."""
     folder = options.new / FOLDER
     stack = contextlib.AsyncExitStack()
     check_apart(options.backup, options.new)

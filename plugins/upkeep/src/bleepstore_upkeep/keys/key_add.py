@@ -17,7 +17,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Put a new key at the top of a key file. Raises CommandFailed."""
     file: Path = options.file
     try:
         count = len(read_key_file(file)) + 1

@@ -20,7 +20,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Create a key file. Raises CommandFailed."""
     file: Path = options.file
     try:
         write_key_file(file, f"{new_key()}\n", replace=False)

@@ -43,7 +43,7 @@ class KeyCheck:
         self._provider_fault = ""
 
     async def find(self, keys: Sequence[DataKey]) -> Sequence[Problem]:
-        """``keys``: all data keys of the store."""
+        """Find the problems of root keys and providers. ``keys`` has all data keys of the store."""
         keys = [key for key in keys if not isinstance(key, DamagedKey)]  # they are a problem of their own
         newest = list({key.kms_key: key for key in keys}.values())
         missing, found = await missing_root_keys(self._keyring, keys), []

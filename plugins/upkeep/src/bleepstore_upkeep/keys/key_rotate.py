@@ -34,7 +34,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore key rotate``. Raises CommandFailed."""
     return asyncio.run(_run(options))
 
 
@@ -63,7 +63,7 @@ def _success(keyring: Keyring, count: int) -> Iterator[str]:
 
 
 async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: bool) -> None:
-    """Raises CommandFailed if a node may be unable to read objects after the rotation."""
+    """Check that all nodes will be able to read objects after the rotation. Raises CommandFailed."""
     metadata = services.metadata
     if not (metadata.replicated and keyring.settings.has_root_key):
         return
@@ -101,7 +101,7 @@ async def _rotate(keyring: Keyring, *, force: bool) -> tuple[int, Sequence[tuple
 
 
 def keyring_of(services: Services) -> Keyring:
-    """Raises CommandFailed if the store has none, or cannot be changed."""
+    """The keyring of the store. Raises CommandFailed if it has none, or cannot be changed."""
     if services.objects.is_watched:
         raise CommandFailed("this store has no keys: it serves a folder of plain files")
     if services.objects.keyring is None:

@@ -68,7 +68,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore rekey``. Raises CommandFailed."""
     merge_prefixes(options)
     return asyncio.run(_run(options))
 
@@ -99,7 +99,7 @@ class Rekey:
     """One run."""
 
     def __init__(self, services: Services, line: Line | None, *, dry_run: bool = False) -> None:
-        """If ``line`` is ``None``, nothing is printed."""
+        # If ``line`` is ``None``, nothing is printed.
         self._services = services
         self._line = line
         self._dry_run = dry_run
@@ -170,7 +170,7 @@ class Rekey:
             self._line.say(text)
 
     async def bucket(self, bucket: BucketRecord, prefix: str) -> None:
-        """Raises OutOfSpace, and the errors of the metadata engine."""
+        """Rekey the versions below a prefix. Raises OutOfSpace, and the errors of the metadata engine."""
         after = ("", "")
         while True:
             page = await self._services.metadata.list_versions(

@@ -30,7 +30,7 @@ class RekeyedCopies:
     """The methods raise the errors of the metadata engine."""
 
     def __init__(self, services: Services, names: Collection[str], *, dry_run: bool) -> None:
-        """``names``: the selected buckets, or empty for all. A bucket includes its snapshots."""
+        # ``names`` has the selected buckets, or is empty for all. A bucket includes its snapshots.
         self._services = services
         self._names = names
         self._dry_run = dry_run

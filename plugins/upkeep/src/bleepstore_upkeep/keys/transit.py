@@ -62,7 +62,7 @@ class TransitProvider(KeyProvider):
     """Each call has its own connection, because calls are minutes apart."""
 
     def __init__(self, settings: TransitSettings) -> None:
-        """Raises KeyUnavailable if ``ca_file`` is not usable."""
+        """Prepare the client. Raises KeyUnavailable if ``ca_file`` is not usable."""
         self._settings = settings
         self._mount = settings.mount.strip("/")
         tls = None
@@ -75,7 +75,7 @@ class TransitProvider(KeyProvider):
         self._transport = HttpTransport(settings.url, tls, proxy=settings.proxy)
 
     async def describe(self, key: str) -> str:
-        """A key has one ARN, whatever region and account the client names."""
+        """Check a key and return its ARN, which is the same whatever region and account the client names."""
         name = _name(key)
         description = await self._call("keys", name)
         if description.get("type") not in KEY_TYPES:
@@ -233,7 +233,7 @@ def _base64(data: bytes) -> str:
 
 
 def _one_line(errors: object, *secrets: str | None) -> str:
-    """A proxy may quote the request in its error."""
+    """Join errors into one line, and hide the secrets, because a proxy may quote the request."""
     text = "; ".join(one for one in errors if isinstance(one, str)) if isinstance(errors, list) else ""
     for secret in filter(None, secrets):
         text = text.replace(secret, "***")

@@ -35,7 +35,10 @@ class TransitSettings(HashableValue):
     timeout: Duration = setting(Duration(5_000), "How long the service may take to answer.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError. Files are not checked: without them the server serves unencrypted objects."""
+        """Validate the settings. Raises ValueError.
+
+        Files are not checked, because the server can serve unencrypted objects without them.
+        """
         try:
             parts = urlsplit(self.url)
             valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0

@@ -27,8 +27,10 @@ RENEWAL_INTERVALS = 0.5, 300.0
 """Seconds between two renewals: a third of the token's remaining time, within these bounds."""
 RETRY_INTERVAL = 30.0
 """Maximum number of seconds before the next attempt after a failure."""
-MIN_NOTICE, MAX_NOTICE = 120.0, 7 * 86_400.0
-"""Seconds before its end at which a token becomes a problem: see :func:`_notice`."""
+# Bounds for the seconds before its end at which a token becomes a problem. See ``_notice``.
+MIN_NOTICE = 120.0
+MAX_NOTICE = 7 * 86_400.0
+
 REMEDY = "create one with `vault token create -orphan -period=768h`"
 
 log = logging.getLogger("bleepstore.encryption")
@@ -46,7 +48,10 @@ class TokenWatch:
         """Set when the file of the token has changed."""
 
     def renewed(self, token: TokenState) -> float:
-        """Returns the seconds until the token is near its end; infinity if it is, or never will be."""
+        """Note a renewal.
+
+        Returns the seconds until the token is near its end; infinity if it is, or never will be.
+        """
         self._problem = None
         self._failures = 0
         if token.seconds is None or token.is_periodic:
@@ -63,7 +68,7 @@ class TokenWatch:
         return math.inf
 
     def failed(self, error: KeyUnavailable) -> bool:
-        """Returns whether it is the first failure in a row, which is not a problem yet."""
+        """Note a failed renewal. Returns whether it is the first in a row, which is not a problem yet."""
         self._failures += 1
         if self._failures > 1:
             text = f"The token cannot be renewed ({error}). Without it, requests that need Vault fail."

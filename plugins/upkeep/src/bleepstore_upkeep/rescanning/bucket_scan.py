@@ -60,7 +60,7 @@ def _is_older_form(token: str, seen: Seen) -> bool:
 
 class BucketScan:
     def __init__(self, services: Services, bucket: BucketRecord, current: Round, *, is_first: bool) -> None:
-        """``is_first``: files are adopted even if they are still being written."""
+        # With ``is_first``, files are adopted even if they are still being written.
         gateway = gateway_of(services)
         assert gateway is not None
         assert isinstance(gateway.storage, WatchedBackend)
@@ -97,7 +97,8 @@ class BucketScan:
 
         With ``only``, the rows that are not in it also wait. Returns whether no row waits.
         """
-        self._reading, current = Reading(self._storage, self._round.budget), self._round
+        self._reading = Reading(self._storage, self._round.budget)
+        current = self._round
         with _unless_bucket_is_deleted():
             async for page in self._rows():
                 for key, size, _, seq in page:
@@ -218,7 +219,10 @@ class BucketScan:
             await self._pace()
 
     async def _adopt(self, key: str, seq: int) -> bool | None:
-        """Returns ``None`` for a key with a damaged row. Its file is not new, so no row must wait for it."""
+        """Adopt the file of a key, and return whether that was done.
+
+        Returns ``None`` for a key with a damaged row. Its file is not new, so no row must wait for it.
+        """
         bucket = self._bucket
         current = self._round
         is_adopted = False

@@ -58,7 +58,10 @@ class ListingGuard:
             await self._scan(bucket)
 
     async def _wait_for_round(self, *, only_buckets: bool) -> None:
-        """After a restart, the rows of the last run are used if the round takes too long."""
+        """Wait until a round has scanned the folder.
+
+        After a restart, the rows of the last run are used if the round takes too long.
+        """
         deadline = monotonic() + LISTING_TIMEOUT
         is_alive = self._services.metadata.is_alive
         while monotonic() < deadline:

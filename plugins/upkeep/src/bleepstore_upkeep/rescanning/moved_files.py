@@ -18,8 +18,10 @@ MAX_TRAITS = 20_000
 """Each takes about 100 bytes."""
 MAX_WAIT = 60.0
 """Seconds for which a row waits for an adoption that fails."""
-_TOO_MANY, _UNSEEN = -1, -2
-"""Traits that all rows have: there are too many new keys, or a walk has failed."""
+_TOO_MANY = -1
+"""A trait that all rows have. It means that there are too many new keys."""
+_UNSEEN = -2
+"""A trait that all rows have. It means that a walk has failed."""
 
 
 class MissingRows:
@@ -73,7 +75,7 @@ class NewKeys:
         self._adopted[_TOO_MANY] = monotonic()
 
     def note_row(self, key: str, size: int, seq: int) -> None:
-        """A request may have adopted this key, in any process."""
+        """Note the row of a key that a request may have adopted, in any process."""
         self._highest_seq = max(self._highest_seq, seq)
         if self._last_round_seq is not None:
             self.note_adopted(key, size)

@@ -26,12 +26,16 @@ from bleepstore_upkeep.rescanning.scan_round import FAILURE_COST, Round
 
 MIN_PAUSE = 1.25
 """Seconds. A file that was too young for one round is old enough for the next."""
-IDLE_FACTOR, BUSY_FACTOR = 66, 20
-"""The pause is this multiple of the processor time of a round without changes, and of one with changes."""
+IDLE_FACTOR = 66
+"""After a round without changes, the pause is this multiple of its processor time."""
+BUSY_FACTOR = 20
+"""After a round with changes, the pause is this multiple of its processor time."""
 MAX_CREDIT = 60.0
 """Seconds of pause that cheap rounds can save for expensive ones."""
-READ_COST, ROW_COST = 400e-6, 4e-6
-"""Estimated seconds of processor time for a page of rows, and for each row."""
+READ_COST = 400e-6
+"""Estimated seconds of processor time for a page of rows."""
+ROW_COST = 4e-6
+"""Estimated seconds of processor time for each row."""
 FREE_COST = 500e-6
 """Seconds for each adoption that do not lengthen the pause, because no round repeats that work."""
 SPARE_ROWS = 8
@@ -114,7 +118,9 @@ class QuickRounds:
         self._round = current = Round(self._round)
         repeated, self._again = self._again, []
         were_missing, self._missing = self._missing, MissingRows()
-        self._cost, count, is_first = -self._watch.processor_time, 0, self._is_first
+        self._cost = -self._watch.processor_time
+        count = 0
+        is_first = self._is_first
         incomplete: list[tuple[BucketRecord, FolderPart]] = []
         try:
             async for page in self._watch.changes(repeated):

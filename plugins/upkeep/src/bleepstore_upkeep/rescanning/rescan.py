@@ -51,7 +51,7 @@ class Rescan:
         fix: bool,
         verify: Callable[[BucketRecord, str], Awaitable[None]] | None = None,
     ) -> None:
-        """``verify`` checks the bytes of an unchanged key. With it, the headers are also compared."""
+        # ``verify`` checks the bytes of an unchanged key. With it, the headers are also compared.
         self._upstream = upstream
         self._services = upstream.services
         self._report = upstream.report
@@ -65,7 +65,10 @@ class Rescan:
         """Hashes of the keys that the cloud has in the current bucket. Each takes about 60 bytes."""
 
     async def run(self) -> None:
-        """Raises MetadataUnavailable, and StorageFault if the storage backend is down."""
+        """Compare all buckets with the storage.
+
+        Raises MetadataUnavailable, and StorageFault if the storage backend is down.
+        """
         if self._fix:
             await self._upstream.accept_losses()
         await self._resolve()

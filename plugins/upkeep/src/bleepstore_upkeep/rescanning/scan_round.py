@@ -15,13 +15,17 @@ MIN_PAUSE = 2.0
 """Seconds."""
 PAUSE_FACTOR = 40
 """The pause is this multiple of the processor time for comparing, so an idle server uses 2.5 % for scans."""
-FILE_COST, FAILURE_COST = 25e-6, 250e-6
-"""Estimated seconds of processor time for a file or a folder, and for an adoption that always fails."""
+FILE_COST = 25e-6
+"""Estimated seconds of processor time for a file or a folder."""
+FAILURE_COST = 250e-6
+"""Estimated seconds of processor time for an adoption that always fails."""
 BUCKET_COST = 1e-3
 """Estimated seconds of processor time to scan an empty bucket."""
-SPARSE_FOLDERS, SPARSE_SHARE = 10, 1 / 8
-"""If a page has more than SPARSE_FOLDERS folders per file, only SPARSE_SHARE of its time lengthens the pause.
-Otherwise a few deep keys would delay the scans of all buckets."""
+SPARSE_FOLDERS = 10
+"""A page is sparse if it has more than this many folders per file."""
+SPARSE_SHARE = 1 / 8
+"""Only this share of a sparse page's time lengthens the pause. Otherwise a few deep keys would delay the
+scans of all buckets."""
 MAX_READ = 10**9
 """Bytes that a round reads for ETags."""
 STABLE_AGE = 1000
@@ -64,7 +68,9 @@ class Round:
         for findings in (self.folders, self.skipped, self.counts):
             findings.clear()
         self._hidden, self._were_hidden = (), self._hidden
-        self._not_comparing, self._counted, self._processor_began = 0.0, 0.0, process_time()
+        self._not_comparing = 0.0
+        self._counted = 0.0
+        self._processor_began = process_time()
 
     def enter(self, bucket: str) -> None:
         self.bucket = bucket
@@ -115,7 +121,10 @@ class Round:
             self._not_comparing += process_time() - began
 
     def pause(self, *, was_idle: bool) -> float:
-        """Seconds until the next round. If the process had other work, the time of comparing is estimated."""
+        """The seconds until the next round.
+
+        If the process had other work, the comparing time is estimated.
+        """
         comparing = self._comparing()
         if self.adopted or not was_idle:
             names = self.files + self.folders.total() + self.counts.total()

@@ -69,7 +69,7 @@ class ScanState:
         return self._scanned
 
     async def save(self, scanned: Scanned) -> None:
-        """If the disk is full, only this process has the new state, and the next call writes it."""
+        """Publish a new state. On a full disk only this process has it, and the next call writes it."""
         if scanned == self._scanned and not self._is_unsaved:
             return
         self._scanned = scanned

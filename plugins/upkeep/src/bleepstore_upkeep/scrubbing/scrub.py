@@ -70,7 +70,7 @@ class Kind(enum.Enum):
     """An object refers to a blob that does not exist."""
     UNREADABLE = "unreadable"
     """The system reports an error for a blob, which may or may not be damaged."""
-    STRANGER = "stranger"
+    UNKNOWN_FILE = "stranger"
     """A file belongs to no object and to no write in progress."""
     MISCOUNTED = "miscounted"
     """The recorded number or size of the objects in a bucket is wrong. Quotas use them. They are
@@ -263,7 +263,7 @@ class Scrub:
             await asyncio.wait(workers)
             self._seen.clear()
         await self._check_suspects()
-        await self._find_strangers(endings, names)
+        await self._find_unknown_files(endings, names)
         if self._read:
             await self._check_inline(endings)
             if not self._lacks_disk:
@@ -344,7 +344,7 @@ class Scrub:
         if isinstance(fault, DiskUnavailable) or not isinstance(fault, Unavailable):
             await record_holders(self._services, holders, detail)
 
-    async def _find_strangers(self, endings: range, names: set[str]) -> None:
+    async def _find_unknown_files(self, endings: range, names: set[str]) -> None:
         """Check the stored files without a row, and report those that belong to no write in progress."""
         if names:
             names -= set(await self._storage.in_flight())
@@ -356,7 +356,9 @@ class Scrub:
         for name in sorted(names):
             moved = await self._storage.set_aside(name, Aside.TRASH) if self._trash else None
             self._add_finding(
-                Finding(kind=Kind.STRANGER, blob=name, detail="the file belongs to no object", moved=moved)
+                Finding(
+                    kind=Kind.UNKNOWN_FILE, blob=name, detail="the file belongs to no object", moved=moved
+                )
             )
 
     async def _check_inline(self, endings: range) -> None:

@@ -34,7 +34,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore scrub``. Raises CommandFailed."""
     return asyncio.run(_run(options))
 
 

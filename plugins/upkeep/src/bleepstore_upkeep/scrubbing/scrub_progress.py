@@ -49,14 +49,14 @@ class ScrubProgress:
         return cls(began=now, scheduled=now, worked=now)
 
     def save(self, directory: Path | None) -> None:
-        """The call blocks. On a full disk it does nothing, so slices are checked again after a restart."""
+        """Write the record; this blocks. If the disk is full, slices are checked again after a restart."""
         if directory is not None:
             with contextlib.suppress(OSError):
                 (directory / RECORD).parent.mkdir(mode=0o700, exist_ok=True)
                 write_file(directory / RECORD, json.dumps(asdict(self)).encode())
 
     def due(self, now: int, period: int) -> int:
-        """When the next slice is due. After downtime, the slices of at most one period are overdue."""
+        """The time at which the next slice is due. After downtime, at most one period is overdue."""
         self.scheduled = min(max(self.scheduled, now - period), now)  # the clock may have been ahead
         return self.scheduled + period // SLICES
 

@@ -72,7 +72,7 @@ async def get_backup_run(call: Call) -> Json:
 
 
 async def search_backups(call: Call) -> Json:
-    """SearchBackups."""
+    """SearchBackups: starts a search for the keys with a prefix."""
     _check_first_key(call)
     return _start(call, SEARCH, {"bucket": _bucket(call), "prefix": _key(call, "prefix") or ""})
 
@@ -98,13 +98,13 @@ async def copy_from_backup(call: Call) -> Json:
 
 
 async def get_backup_files(call: Call) -> Json:
-    """GetBackupFiles."""
+    """GetBackupFiles: returns the state of the search and the copy."""
     _check_first_key(call)
     return _files(call)
 
 
 async def cancel_backup_files(call: Call) -> Json:
-    """CancelBackupFiles."""
+    """CancelBackupFiles: cancels the search or the copy."""
     _check_first_key(call)
     jobs = SharedJobs(call.services)
     for kind, job in jobs.all().items():
@@ -114,7 +114,10 @@ async def cancel_backup_files(call: Call) -> Json:
 
 
 def _check_first_key(call: Call) -> None:
-    """Raises AdminError AccessDenied. It asks no policy and no authorizer, so none can grant the right."""
+    """Refuse all callers without the root credentials. Raises AdminError AccessDenied.
+
+    No policy and no authorizer is asked, so none can grant the permission.
+    """
     identity = call.identity
     is_first_key = identity.access_key == call.services.settings.auth.access_key
     is_first_account = identity.account is not None and identity.account.is_administrator
@@ -129,7 +132,7 @@ def _url(call: Call) -> str | None:
 
 
 def _jobs_to_start(call: Call) -> SharedJobs:
-    """Raises AdminError InvalidArgument if no task would run a job."""
+    """The jobs, for a call that starts one. Raises AdminError InvalidArgument if no task would run it."""
     if _url(call) is None:
         raise AdminError("InvalidArgument", TRIAL if call.services.is_trial else NO_TARGET)
     return SharedJobs(call.services)

@@ -26,7 +26,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run the command of a job, with JSON output. Raises CommandFailed."""
     command = import_module(f"bleepstore_backend_local.backup.targets.{MODULES[options.job_kind]}")
     command.configure(parser := ArgumentParser())
     parser.parse_args(["--json", *options.job_arguments], options)

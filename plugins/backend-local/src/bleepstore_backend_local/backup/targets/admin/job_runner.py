@@ -37,14 +37,15 @@ INTERRUPTION = "the process of the server that ran it has ended"
 
 
 async def run_jobs(services: Services, commands: ChildCommands) -> None:
-    """A cancellation kills the children."""
+    """Run the requested jobs in child processes. A cancellation kills the children."""
     jobs = SharedJobs(services)
     tasks = dict[str, asyncio.Task[None]]()
     try:
         while True:
             tasks = {id: task for id, task in tasks.items() if not task.done()}
             for kind, job in jobs.all().items():
-                id, state = job["id"], job["state"]
+                id = job["id"]
+                state = job["state"]
                 if state == "waiting" and id not in tasks:
                     tasks[id] = asyncio.create_task(_Job(services, commands, kind, job).run())
                 elif state == "cancelling":
@@ -91,7 +92,7 @@ class _Job:
         self._note_progress("send", size, None)
 
     async def _back_up(self) -> Json:
-        """Raises CommandFailed."""
+        """Make a backup in a child process. Raises CommandFailed."""
         url = spelling_of(self._services.settings.sections["backup"].to)
         cluster = self._services.problems.other_nodes
         for node in (
@@ -112,7 +113,7 @@ class _Job:
         return {"complete": not ending.has_findings, "messages": [line[:MAX_TEXT] for line in lines]}
 
     async def _read_backups(self) -> Json:
-        """Raises CommandFailed and OSError."""
+        """Run a list, search or copy in a child process. Raises CommandFailed and OSError."""
         arguments = self._kind, json.dumps(_arguments(self._kind, self._request))
         deadline = monotonic() + HANG_TIMEOUT
         async with self._commands.running(self._services, COMMAND, arguments, own_tmpdir=True) as child:
@@ -154,7 +155,10 @@ class _Job:
 
 
 def _arguments(kind: str, request: Json) -> list[str]:
-    """Texts of the client follow ``s3://BUCKET/``, so none can become an option or the URL of a target."""
+    """The command line of a job.
+
+    Texts of the client follow ``s3://BUCKET/``, so none can become an option or the URL of a target.
+    """
     if kind == LIST:
         return []
     bucket = f"s3://{request['bucket']}/"

@@ -13,8 +13,12 @@ from bleepstore.interprocess.shared_memory import SharedMemory
 
 from bleepstore_backend_local.backup.targets.admin import JOBS_AREA
 
-LIST, BACKUP, SEARCH, COPY = "list", "backup", "search", "copy"
-"""The kinds of jobs."""
+# The kinds of jobs.
+LIST = "list"
+BACKUP = "backup"
+SEARCH = "search"
+COPY = "copy"
+
 RESULT_SIZE = 4 * 2**20
 """The largest result fits, even if JSON escapes each character. Unused pages need no memory."""
 MAX_TEXT = 500
@@ -35,7 +39,10 @@ class SharedJobs:
         return jobs
 
     def start(self, kind: str, request: Json) -> bool:
-        """Returns ``False`` if a job of this kind runs. A search and a copy also exclude each other."""
+        """Add a waiting job, unless one of this kind runs. Returns whether it was added.
+
+        A search and a copy also exclude each other.
+        """
         rivals = (SEARCH, COPY) if kind in (SEARCH, COPY) else (kind,)
         with self._changed() as jobs:
             if any(is_running(jobs.get(rival)) for rival in rivals):

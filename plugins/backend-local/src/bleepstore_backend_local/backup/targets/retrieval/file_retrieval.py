@@ -131,7 +131,7 @@ class FileRetrieval(RetrievalRun):
         return self.place / name
 
     def _make_folder(self, folder: Path) -> None:
-        """Raises OSError."""
+        """Create a folder, unless it is part of a store or a backup. Raises OSError."""
         if folder in self._checked_folders:
             return
         try:
@@ -145,7 +145,7 @@ class FileRetrieval(RetrievalRun):
     async def _is_same(
         self, backup: Services, row: ObjectRecord, path: Path, existing: os.stat_result
     ) -> bool:
-        """Raises OSError."""
+        """Whether an existing file has the content of an object. Raises OSError."""
         if existing.st_size != row.size:
             return False
         if has_size_and_time(existing, row) and not self._options.overwrite:
@@ -191,7 +191,7 @@ class FileRetrieval(RetrievalRun):
 
     @contextlib.contextmanager
     def _reporting_errors(self, row: ObjectRecord, path: Path) -> Iterator[None]:
-        """The error of one file is a finding. Raises CommandFailed if the disk is full or read-only."""
+        """Report the error of one file as a finding. Raises CommandFailed for a full or read-only disk."""
         try:
             yield
         except OSError as error:
@@ -208,7 +208,10 @@ def _file_name(key: str) -> str:
 
 
 def _regular_file(path: Path) -> os.stat_result | None:
-    """``None`` if it is missing. Raises OSError, so that no link, device or directory is replaced."""
+    """The status of a regular file, or ``None`` if it is missing.
+
+    Raises OSError for anything else, so that no link, device or directory is replaced.
+    """
     try:
         status = path.lstat()
     except FileNotFoundError:

@@ -94,7 +94,7 @@ async def _is_own(store: Services, url: str) -> bool:
 
 
 async def _prepare(store: Services) -> None:
-    """Raises CommandFailed, and the errors of the store."""
+    """Make the store ready for writes. Raises CommandFailed, and the errors of the store."""
     if store.metadata.read_only:
         raise CommandFailed("the store is a backup or is mounted read-only, so nothing can be brought back")
     if store.objects.keyring is not None:
@@ -115,7 +115,7 @@ async def _retrieve(
     wanted: Address,
     make_run: Callable[[Namespace, PointSearch, Choice], RetrievalRun],
 ) -> int:
-    """``store`` is ``None`` for a local destination."""
+    """Choose a backup, and copy the objects from it. ``store`` is ``None`` for a local destination."""
     report = search.report
     choosing = PointChoice(search, store, wanted, overwrite=options.overwrite)
     if (choice := await choosing.choose()) is None:

@@ -40,12 +40,12 @@ def destination(text: str) -> Destination:
 
 
 def names_directory(text: str) -> bool:
-    """It needs the text, because a Path has lost its last slash. Raises OSError."""
+    """Whether a path names a directory. It takes text, as a Path drops the last slash. Raises OSError."""
     return text.rpartition("/")[2] in ("", ".", "..") or Path(text).is_dir()
 
 
 def check_folder(options: Namespace, url: str, folder: Path) -> None:
-    """Raises CommandFailed if a file in this folder could replace one of a store or a backup."""
+    """Refuse a folder in which a file could replace one of a store or a backup. Raises CommandFailed."""
     real = Path(os.path.realpath(folder))
     check_apart(url, real)
     check_outside(options.settings, real)
@@ -82,6 +82,6 @@ def files_in_use(options: Namespace, point: Point) -> dict[tuple[int, int], str]
 
 
 def _has_store(folder: Path) -> bool:
-    """The name of the database is not enough, because other programs also use it."""
+    """Whether a folder has a store. The database's name is not enough, because other programs use it."""
     markers = (folder / f"{DATABASE}-writer", folder / OBJECTS / "store-id")
     return os.path.lexists(folder / DATABASE) and any(map(os.path.lexists, markers))

@@ -25,7 +25,10 @@ from bleepstore_backend_local.backup.targets.upkeep.target_arguments import (
 
 
 def add_object_arguments(parser: ArgumentParser, name: str, text: str) -> None:
-    """``name`` is the name of the argument with the objects, and ``text`` explains it."""
+    """Add the arguments that select objects and backups.
+
+    ``name`` is the name of the argument with the objects, and ``text`` explains it.
+    """
     parser.usage = f"%(prog)s {name} [DIR] [URL] [OPTIONS]"
     parser.add_argument("objects", metavar=name, help=text)
     add_target_arguments(parser)
@@ -35,7 +38,10 @@ def add_object_arguments(parser: ArgumentParser, name: str, text: str) -> None:
 
 
 def _arrange(options: Namespace) -> None:
-    """The objects come first, unless the data directory does, as in other commands."""
+    """Sort out the positional arguments.
+
+    The objects come first, unless the data directory does, as in other commands.
+    """
     words = [word for word in (options.directory, options.objects, options.url) if word is not None]
     is_directory_first = len(words) > 1 and "://" not in words[0] and _has(words[0], DATABASE)
     options.objects = words.pop(int(is_directory_first))
@@ -59,7 +65,7 @@ def _has(folder: str, name: str) -> bool:
 
 
 def object_address(text: str) -> Address:
-    """Raises CommandFailed."""
+    """Parse an address such as ``s3://BUCKET/KEY``. Raises CommandFailed."""
     try:
         named = address(text)
         text.encode()

@@ -57,13 +57,16 @@ class CheckedBody(ServerBody):
 
 
 def _checksum(row: ObjectRecord) -> Checksum | None:
-    """A checksum of the parts cannot be compared with the bytes."""
+    """The checksum of the whole object, if any. That of its parts cannot be compared with the bytes."""
     checksum = row.attributes.checksum
     return checksum if checksum is not None and checksum.type == FULL_OBJECT else None
 
 
 def has_same_data(one: ObjectRecord, other: ObjectRecord) -> bool:
-    """With SSE-KMS, the ETag of the same bytes depends on the key."""
+    """Whether two versions have the same bytes, judged by size and by ETag or checksum.
+
+    With SSE-KMS, the ETag of the same bytes depends on the key.
+    """
     is_checksum_equal = _checksum(one) is not None and _checksum(one) == _checksum(other)
     return one.size == other.size and (one.etag == other.etag or is_checksum_equal)
 
@@ -96,7 +99,7 @@ class ObjectCopy:
         self._condition = Condition(if_none_match=not overwrite)
 
     async def copy(self, backup: Services, row: ObjectRecord, key: str) -> tuple[int, Encryption | None]:
-        """Returns seq and encryption of the new version.
+        """Copy a version into the store. Returns seq and encryption of the new version.
 
         The version has the present date. With the old date, a lifecycle rule could delete it again at once.
         """
@@ -122,7 +125,10 @@ class ObjectCopy:
         return committed.seq, received.encryption
 
     async def _encryption(self, former: Encryption | None) -> Encryption | None:
-        """``None`` selects the bucket's default. Without a default, the object keeps what it requested."""
+        """The encryption to request for a copy.
+
+        ``None`` selects the bucket's default. Without a default, the object keeps what it requested.
+        """
         if former is None or former.by_default:
             return None
         has_rule = ENCRYPTION in self._bucket.documents
@@ -140,14 +146,14 @@ class ObjectCopy:
             if (object_key := await store.objects.annotation_key(encryption)) is not None:
                 etag = object_key.etag(etag)
             plain = replace(annotation, etag=etag, modified=store.clock(), blob=store.new_id())
-            sealed, data = await encrypt_value(store.objects, plain, text, encryption)
+            encrypted, data = await encrypt_value(store.objects, plain, text, encryption)
             await store.metadata.apply(
                 PutAnnotation(
                     **store.stamp(),
                     bucket=self._bucket.id,
                     key=key,
                     seq=seq,
-                    annotation=sealed,
+                    annotation=encrypted,
                     data=data,
                     origin=self._origin(),
                 )

@@ -46,7 +46,10 @@ class Difference(NamedTuple):
 
 
 async def note_older_points(options: Namespace, search: PointSearch, choice: Choice, wanted: Address) -> None:
-    """The copy is finished, so a fault of the target is only a note. Raises OSError and sqlite3.Error."""
+    """Add a note if older backups have other states of the objects.
+
+    The copy is finished, so a fault of the target is only a note. Raises OSError and sqlite3.Error.
+    """
     report = search.report
     try:
         if options.number is not None:

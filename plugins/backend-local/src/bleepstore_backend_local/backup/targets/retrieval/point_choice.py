@@ -58,7 +58,7 @@ class PointChoice:
         """Whether a point has keys that only begin with the name."""
 
     async def choose(self) -> Choice | None:
-        """The working copy then has the point. Raises CommandFailed."""
+        """Choose a point, and load it into the working copy. Raises CommandFailed."""
         search = self._search
         newest: Choice | None = None
         async for point in search.walk(search.points):
@@ -90,7 +90,7 @@ class PointChoice:
         return None
 
     def _owner(self, keys: Address, *, is_exact: bool = False) -> str:
-        """Empty if the point has none of the keys."""
+        """The owner of the bucket in the loaded point; empty if the point has none of the keys."""
         rows = self._search.query(f"{_OWNER} LIMIT 1", key_range(keys, is_exact=is_exact))
         return str(rows[0][0]) if rows else ""
 
@@ -109,7 +109,7 @@ class PointChoice:
         return bool(self._search.query(f"{_OWNER} AND c.key NOT IN present LIMIT 1", key_range(self._folder)))
 
     def _checked(self, choice: Choice) -> Choice:
-        """Raises CommandFailed if a later point may be the right one."""
+        """Return the choice, unless an unreadable later point may be the right one. Raises CommandFailed."""
         search = self._search
         point = choice.point
         if (number := max(search.unreadable, default=0)) > point.number:

@@ -110,7 +110,10 @@ class PointSearch:
 
 @contextlib.asynccontextmanager
 async def opened_search(options: Namespace, report: RetrievalReport) -> AsyncIterator[PointSearch]:
-    """It writes nothing to the target, and leaves no file behind. Raises CommandFailed."""
+    """Open the target for a search.
+
+    It writes nothing to the target, and leaves no file behind. Raises CommandFailed.
+    """
     async with opened_target(options, url_of(options)) as files, contextlib.AsyncExitStack() as stack:
         with failures(Path("the temporary folder")):
             search = PointSearch(files, stack.enter_context(private_folder()), report)

@@ -78,7 +78,10 @@ def present_store(options: Namespace) -> Iterator[PresentStore]:
 
 
 def _connection_to(database: Path) -> sqlite3.Connection | None:
-    """The log of a crashed server is left alone, because its next start checks it for damage."""
+    """Open a store's database for reading. Returns ``None`` if a crashed server has left a log.
+
+    That log is left alone, because the next start checks it for damage.
+    """
     if has_writer(database.with_name(f"{database.name}-writer")):
         return connect(database, read_only=True)
     log = database.with_name(f"{database.name}-wal")

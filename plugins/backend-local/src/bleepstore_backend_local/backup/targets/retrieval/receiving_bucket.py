@@ -31,7 +31,10 @@ async def receiving_bucket(
     report: RetrievalReport,
     to: Destination | None,
 ) -> BucketRecord:
-    """Commits name the bucket by id, so they cannot reach a later one of that name. Raises CommandFailed."""
+    """Find or create the bucket that receives the objects. Raises CommandFailed.
+
+    Commits name the bucket by id, so they cannot reach a later bucket of that name.
+    """
     if (bucket := await store.metadata.bucket(name)) is None:
         bucket = await _create(store, name, backup, saved)
         report.note(
@@ -52,7 +55,7 @@ async def receiving_bucket(
 
 
 async def _create(store: Services, name: str, backup: Services, saved: BucketRecord) -> BucketRecord:
-    """Raises CommandFailed."""
+    """Create a missing bucket for the owner that it had in the backup. Raises CommandFailed."""
     missing = f"the bucket {name} does not exist"
     if name != saved.name and not is_bucket_name(name):
         raise CommandFailed(f"--to: {name} is not a valid bucket name. A local path begins with /, ./ or ../")
@@ -82,7 +85,7 @@ async def _create(store: Services, name: str, backup: Services, saved: BucketRec
 
 
 def _denies(policy: bytes | None) -> bool:
-    """JSON can escape each letter, so the text is normalised first."""
+    """Whether a policy may deny something. JSON can escape each letter, so it is normalised first."""
     try:
         return policy is not None and '"deny"' in json.dumps(json.loads(policy)).lower()
     except ValueError:

@@ -14,8 +14,10 @@ class RetrievalReport:
     def __init__(self, options: Namespace) -> None:
         self.as_json: bool = options.json
         self.findings = 0
-        self.step, self.done, self.total = "search", 0, 0
+        self.step = "search"
         """The step ``search`` counts backups, and ``copy`` counts bytes."""
+        self.done = 0
+        self.total = 0
         self._line = Line()
         self._prints_progress = options.json and options.progress
         self._printed_at = float("-inf")
@@ -29,11 +31,11 @@ class RetrievalReport:
             self._line.say(text)
 
     def note(self, message: str) -> None:
-        """It does not change the exit code."""
+        """Print a note, which does not change the exit code."""
         self.say(message, type="note", message=message)
 
     def add_finding(self, kind: str, bucket: str, key: str, message: str) -> None:
-        """The exit code will be 1."""
+        """Report a finding, which makes the exit code 1."""
         self.findings += 1
         name = f" {bucket}/{key}" if key else ""
         self.say(

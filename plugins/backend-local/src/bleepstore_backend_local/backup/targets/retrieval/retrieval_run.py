@@ -49,7 +49,7 @@ class DamagedObject:
 
 
 def _data_of(point: Point, blob: str | None, segments: int | None) -> tuple[object, ...]:
-    """If this is equal in two points, they have the same stored bytes for an object."""
+    """A value that is equal in two points only if they have the same stored bytes for an object."""
     return blob, segments, point.damaged, point.has_more_damage
 
 
@@ -87,7 +87,10 @@ class RetrievalRun(ABC):
 
     @abstractmethod
     async def _write(self, backup: Services, row: ObjectRecord) -> str:
-        """Returns the fault if the backup has no intact copy. All other results are counted."""
+        """Copy one object.
+
+        Returns the fault if the backup has no intact copy. All other results are counted.
+        """
 
     @abstractmethod
     def _reported_address(self, row: ObjectRecord) -> Address:

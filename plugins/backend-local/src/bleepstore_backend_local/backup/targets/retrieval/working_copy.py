@@ -25,7 +25,7 @@ from bleepstore_backend_local.backup.targets.points import Point
 
 class WorkingCopy:
     def __init__(self, files: TargetFiles, folder: Path) -> None:
-        """Raises OSError."""
+        """Prepare a working copy in ``folder``. Raises OSError."""
         self.database = folder / DATABASE
         self._replaced = folder / "replaced-pages"
         self._files = files
@@ -36,7 +36,10 @@ class WorkingCopy:
             file.touch(mode=0o600)
 
     async def load(self, point: Point) -> None:
-        """No connection may be open. Raises ``FILE_FAULTS``, MetadataFailed, OSError."""
+        """Rebuild the database of a point.
+
+        No connection may be open. Raises ``FILE_FAULTS``, MetadataFailed, OSError.
+        """
         if point.base == self._base:
             self._return_to_base()
         else:
@@ -58,7 +61,7 @@ class WorkingCopy:
         check_schema(self.database)
 
     async def check(self, point: Point) -> None:
-        """Each file was authenticated, which is enough for a search. This reads the whole database.
+        """Check the whole database. A search needs no such check, because each file was authenticated.
 
         Raises Damaged, CommandFailed, OSError.
         """

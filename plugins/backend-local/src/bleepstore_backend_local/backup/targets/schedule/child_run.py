@@ -42,7 +42,7 @@ class Ending(NamedTuple):
 async def run_child(
     commands: ChildCommands, services: Services, url: str, on_progress: Callable[[int], None]
 ) -> Ending:
-    """A cancellation kills the child. That is safe at each step of a run."""
+    """Make one backup in a child process. A cancellation kills it, which is safe at each step."""
     first = list[str]()
     last = deque[str](maxlen=MAX_LINES)
     advanced = monotonic()

@@ -14,7 +14,7 @@ MAX_RETRY = 15 * MINUTE
 
 class Timing:
     def __init__(self, schedule: BackupSchedule, last: BackupRun | None, now: int) -> None:
-        """``last``: the last run at the target, of any node."""
+        """Plan the first run. ``last`` is the last run at the target, by any node."""
         self._schedule = schedule
         self._every = every = schedule.every
         self._retries = Backoff(min(every, MIN_RETRY), max(min(every, MAX_RETRY), MIN_RETRY // 2))
@@ -32,7 +32,10 @@ class Timing:
         self._wait_after(run, now)
 
     def failed(self, now: int, run: BackupRun | None = None) -> None:
-        """A run that has made a backup with damaged objects is not repeated sooner than a complete one."""
+        """Plan a retry.
+
+        A run that has made a backup with damaged objects is not repeated sooner than a complete one.
+        """
         self._saved = None
         if run is not None and run.number:
             self._wait_after(run, now)
@@ -40,13 +43,13 @@ class Timing:
             self._wait(now, int(self._retries.next_delay()))
 
     def noticed(self, run: BackupRun | None, now: int) -> None:
-        """An operator has made a run, perhaps with other settings. The next one is not skipped."""
+        """Take note of an operator's run. It may have had other settings, so the next run is not skipped."""
         self._saved = None
         if run is not None and run.outcome == "failed":
             self.due = min(self.due, now + MIN_RETRY)
 
     def limit(self, now: int) -> None:
-        """The clock may have been set back."""
+        """Keep the remaining wait within the planned delay, in case the clock was set back."""
         self.due = min(self.due, now + self._delay)
 
     def may_skip(self, seq: int, now: int) -> bool:
