@@ -127,7 +127,7 @@ async def test_backup_frees_its_unused_blobs_in_steps(storage, put, steps, files
 
     monkeypatch.setattr(backup_blobs, "Scan", lambda database: SimpleNamespace(known=known))
     await put(DATA)
-    await backup_blobs.remove_others(root / "metadata.db", root)
+    await backup_blobs.remove_unused_blobs(root / "metadata.db", root)
     assert (steps.sizes, files(), unlinked(root)) == (ALL_STEPS, [], [])
 
 

@@ -40,7 +40,7 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.backup.blobs import remove_others, started, unshare_lock
+from bleepstore_backend_local.backup.blobs import remove_unused_blobs, started, unshare_lock
 from bleepstore_backend_local.backup.copy_from_disks import GatheringCopy, Incomplete
 from bleepstore_backend_local.backup.destination import (
     FILE_URL,
@@ -288,7 +288,7 @@ async def back_up(
         file_calls.replace(new, backup)
         sync_folder(folder)
         if source.objects is not None:
-            await remove_others(backup, folder / OBJECTS)
+            await remove_unused_blobs(backup, folder / OBJECTS)
         await safeguards.update_states()
     copied = copied._replace(code=FOUND) if safeguards.has_failed else copied
     if copied.code == DONE and not source.is_read_only:

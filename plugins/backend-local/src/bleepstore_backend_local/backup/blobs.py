@@ -30,7 +30,7 @@ from bleepstore_backend_local.blobs.format import trailer_size
 AT_ONCE = 8
 """Number of files that are copied in parallel, because each copy waits for its sync."""
 BATCH = 1000
-JUDGED = 100_000
+LOOKUP_BATCH = 100_000
 """Number of files that are looked up in the database together, because each lookup scans all rows."""
 MAX_SIZE = 1 << 43
 """No blob has 8 TiB. The checksums of a blob are read into memory."""
@@ -342,7 +342,7 @@ def unshare_lock(objects: Path) -> None:
             (objects / "lock").unlink()
 
 
-async def remove_others(database: Path, objects: Path) -> None:
+async def remove_unused_blobs(database: Path, objects: Path) -> None:
     """Remove blobs from a backup that its database does not use, because their objects were deleted."""
     scan = Scan(database)
     remover = FileRemover()  # the backup may have the last link to a file on the disk of a running server
@@ -357,7 +357,7 @@ async def remove_others(database: Path, objects: Path) -> None:
     paths: list[Path] = []
     for number in ENDINGS:
         paths += files_in(objects / "blobs" / f"{number:02x}")
-        if len(paths) >= JUDGED:
+        if len(paths) >= LOOKUP_BATCH:
             await judge(paths)
             paths.clear()
     await judge(paths)

@@ -27,7 +27,13 @@ from bleepstore.storage import ENDINGS
 from bleepstore.storage.disk_files import file_calls, is_present, sync_folder, write_file
 from bleepstore.terminal import counted
 
-from bleepstore_backend_local.backup.blobs import AT_ONCE, files_in, link_or_copy, remove_others, started
+from bleepstore_backend_local.backup.blobs import (
+    AT_ONCE,
+    files_in,
+    link_or_copy,
+    remove_unused_blobs,
+    started,
+)
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
@@ -120,7 +126,9 @@ async def _create(folder: Path, state: Path, expires: str | None) -> None:
         await asyncio.to_thread(link_or_copy, folder / DATABASE, new / DATABASE)
         if is_present(new / OBJECTS):
             with contextlib.suppress(MetadataUnavailable), unless_damaged():
-                await remove_others(new / DATABASE, new / OBJECTS)  # files of this run or an interrupted one
+                await remove_unused_blobs(
+                    new / DATABASE, new / OBJECTS
+                )  # files of this run or an interrupted one
         write_notes(new, read_notes(folder))
         copy_record(folder, new)
         if expires is not None:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from bleepstore.sqlite.scan import Scan
 from bleepstore.terminal import counted, format_bytes
 
-from bleepstore_backend_local.backup.blobs import JUDGED
+from bleepstore_backend_local.backup.blobs import LOOKUP_BATCH
 from bleepstore_backend_local.blobs.journal import is_name
 from bleepstore_backend_local.disks.disk_list import read_list
 
@@ -47,7 +47,7 @@ async def unused_files(database: Path, objects: Path) -> UnusedFiles:
     size = 0
     disks = [Path(disk.path) for disk in read_list(objects)[1:] if disk.state != "drained"]
     paths = (path for disk in disks for path in disk.glob("blobs/*/*") if is_name(os.fsencode(path.name)))
-    while batch := await asyncio.to_thread(list, islice(paths, JUDGED)):
+    while batch := await asyncio.to_thread(list, islice(paths, LOOKUP_BATCH)):
         known = await scan.known([path.name for path in batch])
         sizes = [path.lstat().st_size for path in batch if path.name not in known]
         files, size = files + len(sizes), size + sum(sizes)

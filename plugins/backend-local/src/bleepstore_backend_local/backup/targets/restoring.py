@@ -23,7 +23,7 @@ from bleepstore.sqlite.unused_store import remove_store
 from bleepstore.storage.disk_files import file_calls, is_present, make_folder, sync_file
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_outcome
 
-from bleepstore_backend_local.backup.blobs import remove_others, started
+from bleepstore_backend_local.backup.blobs import remove_unused_blobs, started
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
@@ -159,7 +159,7 @@ class Restore:
         )
         async with self._new.started(self._point.store) as target:
             if is_continued:  # the interrupted restore may have had another point
-                await remove_others(saved, await asyncio.to_thread(objects.resolve))
+                await remove_unused_blobs(saved, await asyncio.to_thread(objects.resolve))
             copy = PointCopy(saved, self._blobs, target, self._options)
             await copy.run()
         self._changes = copy.changes

@@ -17,7 +17,7 @@ from bleepstore.sqlite.schema import connect
 from bleepstore.storage import ENDINGS, Blob
 from bleepstore.terminal import CommandFailed, counted, format_bar, format_bytes
 
-from bleepstore_backend_local.backup.blobs import BATCH, JUDGED, fault_of_row, in_groups
+from bleepstore_backend_local.backup.blobs import BATCH, LOOKUP_BATCH, fault_of_row, in_groups
 from bleepstore_backend_local.backup.folder import DATABASE, check_names
 from bleepstore_backend_local.backup.targets.database_files import rebuild
 from bleepstore_backend_local.backup.targets.files import FILE_FAULTS, TargetFiles, blob_file
@@ -88,9 +88,9 @@ class PointCheck:
             if not inline.whole:
                 self._faults[inline.name] = "its bytes in the database were damaged in the store"
         names = [*self._faults]
-        for at in range(0, len(names), JUDGED):
+        for at in range(0, len(names), LOOKUP_BATCH):
             findings.objects += [
-                (one, self._faults[one.blob]) for one in await scan.holders(names[at:][:JUDGED])
+                (one, self._faults[one.blob]) for one in await scan.holders(names[at:][:LOOKUP_BATCH])
             ]
         named = {*findings.files.values(), *(fault for _, fault in findings.objects)}
         findings.others += sorted({*self._faults.values()} - named)
