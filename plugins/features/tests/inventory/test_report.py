@@ -34,7 +34,6 @@ from bleepstore.xml.shapes import (
 from bleepstore_features.inventory import configuration as inventory_configuration
 from bleepstore_features.inventory import files as inventory_files
 from bleepstore_features.inventory import report as reports_module
-from bleepstore_features.inventory import rows as inventory_rows
 from bleepstore_features.inventory.checks import FIELDS
 from bleepstore_features.inventory.configuration import Inventory
 from bleepstore_features.inventory.files import OPTIONAL, ReportSpec, columns_of, write_files
@@ -306,7 +305,7 @@ async def test_engine_that_cannot_copy_is_read_by_pages(
     fields = ("Size", "LastModifiedDate", "ETag", "StorageClass", "ObjectOwner")
     requested = inventory(older=older, fields=fields)
     copied = await rows_of(await write_report(services_of(), bucket, requested))
-    monkeypatch.setattr(inventory_rows, "PAGE", 2)
+    monkeypatch.setattr(reports_module, "VERSIONS_PER_PAGE", 2)
     monkeypatch.setattr(type(store.engine), "copy_versions", MetadataEngine.copy_versions)
     assert await rows_of(await write_report(services_of(), bucket, requested)) == copied
     assert len(copied) == (8 if older else 3)

@@ -7,28 +7,36 @@ A form without scripts does both in one request, and gets a page for a question 
 from __future__ import annotations
 
 import re
-from typing import Any
+from typing import Any, cast
 
 from bleepstore.client import ClientError
 from starlette.datastructures import FormData
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
+from bleepstore_console.allowance import NO_ALLOWANCE
 from bleepstore_console.folders.deletions import versioning
 from bleepstore_console.moving.entry_names import name_of, parent_of
 from bleepstore_console.moving.journal import Journal
 from bleepstore_console.moving.operation import Operation
 from bleepstore_console.moving.plan import VERBS, read_plan
-from bleepstore_console.moving.remembered import recall, remember
 from bleepstore_console.moving.reversal import Reversal
 from bleepstore_console.moving.transfer import ANSWERS, Transfer
 from bleepstore_console.notices import Undo
 from bleepstore_console.objects.object_mover import MAX_KEY
 from bleepstore_console.rendering import address, render
 from bleepstore_console.sections.form_values import invalid
+from bleepstore_console.signing_in.sessions import Session
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_SELECTED = 100_000
 """Objects and folders that a form can name. The folders can have any size."""
+
+MAX_OPERATIONS = 8
+"""A person keeps only a few operations, because each can need some megabytes."""
+MAX_MEMORY = 128 * 1024 * 1024
+"""Bytes. Beyond these limits of a person, a new operation takes the place of others that are not running."""
+OPERATIONS = "moves"
+"""Name of the session's note with its operations by id, the oldest first."""
 
 
 async def begin(visitor: Visitor) -> Response:
@@ -38,7 +46,7 @@ async def begin(visitor: Visitor) -> Response:
     prefix = str(form.get("prefix", ""))[:MAX_KEY]
     transfer = Transfer(await read_plan(visitor.client, visitor.bucket, form), prefix)
     transfer.page = address(f"/buckets/{visitor.bucket}", prefix=prefix)
-    remember(visitor.session, transfer)
+    _remember(visitor.session, transfer)
     return await _begun(visitor, transfer)
 
 
@@ -63,7 +71,7 @@ async def undo(visitor: Visitor) -> Response:
     original.cancel()
     if not original.journal.count:
         raise invalid("There is nothing left to undo.")
-    remember(visitor.session, reversal := Reversal(original))
+    _remember(visitor.session, reversal := Reversal(original))
     original.journal = Journal()  # a second click must not undo the changes again
     return await _begun(visitor, reversal)
 
@@ -141,7 +149,40 @@ def _is_settled(operation: Operation) -> bool:
 
 
 def _operation(visitor: Visitor) -> Operation:
-    return recall(visitor.session, visitor.request.path_params["id"])
+    return _recall(visitor.session, visitor.request.path_params["id"])
+
+
+def _operations(session: Session) -> dict[str, Operation]:
+    return cast("dict[str, Operation]", session.notes.setdefault(OPERATIONS, {}))
+
+
+def _remember(session: Session, operation: Operation) -> None:
+    """Keep an operation in the session, dropping idle ones if needed. Raises ClientError if too many run."""
+    # The session that was not used for the longest time is the first.
+    known = [
+        (each, other) for each in session.person.sessions.values() for other in _operations(each).values()
+    ]
+    while (
+        len(known) >= MAX_OPERATIONS
+        or sum(other.memory for _, other in known) + operation.memory > MAX_MEMORY
+    ):
+        idle = [(each, other) for each, other in known if other.state != "running"]
+        if not idle:
+            message = "You have too many moves or copies running. Try again when one has ended."
+            raise ClientError(429, NO_ALLOWANCE, message)
+        holder, oldest = min(idle, key=lambda pair: pair[1].state != "ended")
+        known.remove((holder, oldest))
+        del _operations(holder)[oldest.id]
+    _operations(session)[operation.id] = operation
+
+
+def _recall(session: Session, operation_id: str) -> Operation:
+    """The operation of the session with this id. Raises ClientError."""
+    operation = _operations(session).get(operation_id)
+    if operation is None:
+        message = "The console no longer knows this move or copy. Look at the folders to see its result."
+        raise ClientError(404, "NoSuchOperation", message)
+    return operation
 
 
 routes = [

@@ -20,8 +20,7 @@ from bleepstore.errors import CODES
 from bleepstore.exchange import EndedReply, Exchange
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.metadata import BucketRecord
-
-from bleepstore_features.access_log.redacted_urls import redacted_url
+from bleepstore.secret import without_customer_keys
 
 PRINTABLE = "".join(map(chr, range(0x21, 0x7F)))
 IN_WORD = PRINTABLE.replace('"', "")
@@ -51,6 +50,8 @@ OPERATIONS = {
 WRITES = frozenset({"PutObject", "PostObject", "UploadPart"})
 """Operations whose body is the object."""
 BATCH_DELETE = "BATCH.DELETE.OBJECT"
+
+_SECRET_PARAMETERS = ("X-Amz-Signature", "X-Amz-Security-Token", "Signature")
 
 
 def lines(reply: EndedReply) -> Iterator[tuple[BucketRecord | str, str]]:
@@ -90,9 +91,9 @@ def _line(
     status, error = outcome or (reply.status, x.error)
     headers = getattr(x, "headers", {})
     cipher, tls = _encryption(x)
-    uri = x.raw_path + redacted_url(f"?{x.raw_query}") if x.raw_query else x.raw_path
+    uri = x.raw_path + _redacted_url(f"?{x.raw_query}") if x.raw_query else x.raw_path
     if error and key:  # a link whose ``?`` was encoded has its signature in the key
-        uri, key = redacted_url(uri), redacted_url(key)
+        uri, key = _redacted_url(uri), _redacted_url(key)
     referer = headers.get("referer")  # the links of a presigned page send its URL
     return " ".join(
         (
@@ -109,7 +110,7 @@ def _line(
             "-" if size is None else str(size),
             str(int(reply.seconds * 1000)),
             "-",  # the turn-around time is not measured
-            _quoted(redacted_url(referer) if referer else "-"),
+            _quoted(_redacted_url(referer) if referer else "-"),
             _quoted(headers.get("user-agent", "-")),
             _word(version or "-"),
             x.host_id,
@@ -200,3 +201,19 @@ def _encryption(x: Exchange) -> tuple[str, str]:
         if tls is not None:
             return x.sender.cipher, f"TLSv{tls[0]}"
     return "-", "-"
+
+
+def _encoded_or_not(name: str) -> str:
+    """An expression for a name. The server also accepts it with percent-encoded characters."""
+    return "".join(f"(?:{c}|%{ord(c.lower()):x}|%{ord(c.upper()):x})" for c in name)
+
+
+_SECRET_PARAMETER = re.compile(
+    rf"(?i)((?:[?&;]|%3F|%26)(?:{'|'.join(map(_encoded_or_not, _SECRET_PARAMETERS))})(?:=|%3D))[^&]*"
+)
+"""A parameter after ``?`` or ``&``, after the ``&amp;`` of HTML, or in a URL that is itself a parameter."""
+
+
+def _redacted_url(url: str) -> str:
+    """Replace signatures, session tokens and keys of SSE-C, so that readers of a log cannot use the URL."""
+    return without_customer_keys(_SECRET_PARAMETER.sub(r"\1REDACTED", url))

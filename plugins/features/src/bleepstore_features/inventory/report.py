@@ -19,10 +19,11 @@ import asyncio
 import json
 import os
 import shutil
+import sqlite3
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -30,14 +31,15 @@ from time import monotonic
 
 from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
+from bleepstore.metadata.version_copy import COLUMNS, CREATE
+from bleepstore.metadata.version_ids import place_id
 from bleepstore.storage.disk_files import lock_folder
 
 from bleepstore_features.inventory.configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore_features.inventory.files import DataFile, ReportSpec, columns_of
 from bleepstore_features.inventory.objects import ReportObjects
-from bleepstore_features.inventory.rows import copy_versions
 from bleepstore_features.shared.report_writes import FAULTS, problem_of
 
 PAGE = 1000
@@ -46,6 +48,7 @@ FOLDER = "inventory-"
 VERSIONS = "versions.db"
 ROW_BYTES = 300
 """Disk space that a version needs in temporary files, at most, unless its key is very long."""
+VERSIONS_PER_PAGE = 1000
 
 
 class ReportFailed(Exception):
@@ -88,7 +91,7 @@ async def write_report(
         await objects.authorize()
         with _temporary_folder(services.directory) as folder:
             columns = columns_of(inventory.fields, older=inventory.older)
-            await copy_versions(services, bucket, folder / VERSIONS, inventory.prefix, older=inventory.older)
+            await _copy_versions(services, bucket, folder / VERSIONS, inventory.prefix, older=inventory.older)
             files = await _format(services, bucket, inventory, folder, columns)
             data = await objects.put_data([(folder / file.name, file) for file in files])
             manifest = await objects.put_manifest(bucket.name, inventory.format, columns, data, started, step)
@@ -212,3 +215,59 @@ def _locked(folder: Path) -> Iterator[None]:
         os.close(descriptor)
         with suppress(OSError):  # on Windows and NFS, the open file of the lock has kept the empty folder
             folder.rmdir()
+
+
+async def _copy_versions(
+    services: Services, bucket: BucketRecord, file: Path, prefix: str, *, older: bool
+) -> None:
+    """Copy the versions of keys with ``prefix`` to an SQLite file (:mod:`bleepstore.metadata.version_copy`).
+
+    With ``older``, the copy includes older versions and delete markers.
+    """
+    if await services.metadata.copy_versions(bucket.id, file, prefix=prefix, older=older):
+        return
+    database = await asyncio.to_thread(sqlite3.connect, file, check_same_thread=False)
+    try:
+        await asyncio.to_thread(database.execute, CREATE)
+        insert = f"INSERT INTO versions VALUES ({', '.join('?' * len(COLUMNS))})"  # noqa: S608 - no values
+        async for page in _listed_rows(services, bucket, prefix, older=older):
+            await asyncio.to_thread(database.executemany, insert, page)
+        await asyncio.to_thread(database.commit)
+    finally:
+        await asyncio.to_thread(database.close)
+
+
+async def _listed_rows(
+    services: Services, bucket: BucketRecord, prefix: str, *, older: bool
+) -> AsyncIterator[list[Sequence[object]]]:
+    """Rows of the table for copied versions, from an engine that cannot copy them. ACLs, tags, locks and
+    encryption are missing, and the bucket may change between two pages."""
+    after = ("", "")
+    while True:
+        page: Listing[ObjectEntry] | Listing[VersionEntry]
+        if older:
+            page = await services.metadata.list_versions(
+                bucket.id, prefix=prefix, delimiter="", after=after, limit=VERSIONS_PER_PAGE
+            )
+        else:
+            page = await services.metadata.list_objects(
+                bucket.id, prefix=prefix, delimiter="", after=after[0], limit=VERSIONS_PER_PAGE
+            )
+        yield [_listed_row(entry) for entry in page.entries if not isinstance(entry, str)]
+        if not page.truncated:
+            return
+        last = page.entries[-1]
+        assert not isinstance(last, str)
+        after = last.key, place_id(last.seq) if isinstance(last, VersionEntry) else ""
+
+
+def _listed_row(entry: ObjectEntry | VersionEntry) -> Sequence[object]:
+    seq, latest, marker = (
+        (entry.seq, entry.is_latest, entry.marker) if isinstance(entry, VersionEntry) else (0, True, False)
+    )
+    described = (entry.size, entry.etag, entry.modified, entry.owner, entry.storage_class)
+    return (
+        *(entry.key.encode(), seq, entry.version, latest, marker),
+        *described,
+        *(entry.checksum_algorithm, *[None] * 7),
+    )

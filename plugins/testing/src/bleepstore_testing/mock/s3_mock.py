@@ -8,7 +8,6 @@ from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from bleepstore_testing.mock._moto_config import check_config
 from bleepstore_testing.mock.mock_decorators import decorate
 from bleepstore_testing.mock.mock_uses import MOCK_SERVER, Use
 
@@ -68,7 +67,7 @@ class MockS3:
         it excludes S3. ``reset`` and ``remove_data`` are those of :meth:`start` and :meth:`stop`.
         These three arguments exist since API 2.7.
         """
-        check_config(config)
+        _check_config(config)
         strict = self._strict if strict is None else strict
         if target is not None:
             return decorate(
@@ -120,6 +119,34 @@ class MockS3:
                 f"mock_s3.{name} needs an active mock: use it inside @mock_s3 or with mock_s3()"
             )
         return getattr(server, name)
+
+
+def _check_config(config: object) -> None:
+    """Check the argument ``config`` of moto's ``mock_aws``, which ``mock_s3`` accepts.
+
+    No option has an effect: they are about other services, or about keys and sessions, which the mock does
+    not change. Raises TypeError for a wrong form, and ValueError if requests to S3 are not to reach the mock.
+    Authority: https://docs.getmoto.org/en/latest/docs/configuration/index.html
+    """
+    core = _section(_section(config, "config").get("core"), "config: core")
+    passthrough = _section(core.get("passthrough"), "config: core.passthrough")
+    allowed = core.get("service_whitelist")
+    for option, excludes_s3 in {
+        "passthrough.services": "s3" in (passthrough.get("services") or ()),
+        "passthrough.urls": any("s3" in str(url) for url in passthrough.get("urls") or ()),
+        "service_whitelist": allowed is not None and "s3" not in allowed,
+    }.items():
+        if excludes_s3:
+            raise ValueError(
+                f"config: core.{option} excludes requests to S3, but mock_s3 gets all of them: remove the "
+                "option, and send such requests between stop(remove_data=False) and start(reset=False)"
+            )
+
+
+def _section(value: object, name: str) -> Mapping[str, Any]:
+    if value is not None and not isinstance(value, Mapping):
+        raise TypeError(f"{name} must be a dictionary, not {value!r}")
+    return value or {}
 
 
 mock_s3 = MockS3()

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import logging
 import os
+import socket
 import sys
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
@@ -21,14 +23,13 @@ from bleepstore.plugin import PROJECT
 from bleepstore.secret import Secret
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.http_server import run_loop, serve
-from bleepstore.server.sockets import BindFailed
+from bleepstore.server.sockets import BindFailed, PortInUse, bind
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings, StorageSettings
 from bleepstore.terminal import FAILED, CommandFailed, print_error, print_result
 from importlib_metadata import EntryPoint
 
 from bleepstore_testing.server.server import _MOCK, COUNTS, SETTINGS, _remove_folder
 from bleepstore_testing.server_process import shared_counts
-from bleepstore_testing.server_process.listening import listen
 
 OTHER_PLUGINS = ("local", "minio_compat", "select")
 """A server without settings has these plugins if they are installed, after the core and the features."""
@@ -42,6 +43,13 @@ OF_TESTS = (
 OF_MOCK = EntryPoint(
     "regional-endpoints", "bleepstore_testing.server_process.regional_endpoints:plugin", PROJECT
 )
+
+HOST = "127.0.0.1"
+PORT_REMEDY = "remove server.port from the settings to get a free port"
+EXIT_TIME = 0.1
+"""Seconds in which a killed test server closes its second socket."""
+
+log = logging.getLogger("bleepstore.rehearsal")
 
 
 def standard_plugins(*, is_mock: bool = False) -> Plugins:
@@ -89,7 +97,7 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
                 metadata=MetadataSettings(durability="relaxed"),
             )
         system.release_current_folder(Path(folder).parent)
-        sockets = listen(settings, running)
+        sockets = _listen(settings, running)
         ready = partial(print_result, str(sockets[0].getsockname()[1]))
         return run_loop(serve(settings, plugins, sockets, ready, data=Path(folder, "data"), parent=0))
     except BindFailed as error:
@@ -101,6 +109,49 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
     finally:
         running.close()
         _remove_folder(folder)  # if the tests were killed, nobody else does it
+
+
+def _listen(settings: Settings, running: ExitStack) -> list[socket.socket]:
+    """Listen on 127.0.0.1, on the port that the settings name. Raises BindFailed.
+
+    ``running`` must stay open while the server runs.
+
+    With pytest-xdist, several test servers have the same settings. The first gets the port, and the others
+    get free ones. If another program has the port, the start fails: the tests might write to that program.
+    """
+    host = settings.server.host
+    if "server.host" in settings.sources and host not in (HOST, "localhost"):
+        log.warning("server.host: %s has no effect, because the test server listens only on %s", host, HOST)
+    port = settings.server.port if "server.port" in settings.sources else 0
+    if port and not _claim_port(port, running):
+        sockets = bind(HOST, 0)
+        other = sockets[0].getsockname()[1]
+        log.warning("server.port: another test server has the port %d, so this one uses %d", port, other)
+        return sockets
+    try:
+        with suppress(PortInUse):
+            return bind(HOST, port)
+        time.sleep(EXIT_TIME)
+        return bind(HOST, port)
+    except PortInUse:
+        text = f"{HOST}:{port} is already in use by another program: stop it, or {PORT_REMEDY}"
+        raise BindFailed(f"server.port: {text}") from None
+    except BindFailed as error:
+        raise BindFailed(f"server.port: {error}: {PORT_REMEDY}") from None
+
+
+def _claim_port(port: int, running: ExitStack) -> bool:
+    """Whether no other test server has the port.
+
+    The UDP port with the same number is the lock. It needs no file, and the system frees it with the process.
+    """
+    try:
+        running.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM)).bind((HOST, port))
+    except PermissionError:
+        return True  # binding the TCP port reports it
+    except OSError:
+        return False
+    return True
 
 
 if __name__ == "__main__":

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import re
 from argparse import ArgumentParser, Namespace
+from collections.abc import Iterator
 
 from bleepstore import xml
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
-from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, confirm, print_error, print_outcome
 from bleepstore.user_input.bucket_addresses import address
+from bleepstore.xml import shapes
 
 from bleepstore_features.replication.commands import stored_rules
-from bleepstore_features.replication.commands.versioning_offer import lacks_versioning, offer_versioning
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -37,9 +38,9 @@ def run(options: Namespace) -> int:
         try:
             rule, change = _add(server, bucket, prefix, options)
         except Refusal as refusal:
-            if not lacks_versioning(refusal):
+            if not _lacks_versioning(refusal):
                 raise
-            versioned = offer_versioning(
+            versioned = _offer_versioning(
                 server, bucket, options.target, refusal, is_agreed=options.versioning
             )
             rule, change = _add(server, bucket, prefix, options)
@@ -61,3 +62,61 @@ def _add(server: BlockingClient, bucket: str, prefix: str, options: Namespace) -
     rules.replace(rule)
     stored_rules.write_rules(server, bucket, rules)
     return rule.id, "replaced" if existing else "added"
+
+
+def _lacks_versioning(refusal: Refusal) -> bool:
+    """Whether the server has refused a rule because its source or its target has no versioning."""
+    return refusal.code == "InvalidRequest" and "versioning" in str(refusal).lower()
+
+
+def _offer_versioning(
+    server: BlockingClient, bucket: str, target: str, refusal: Refusal, *, is_agreed: bool
+) -> list[str]:
+    """If the user agrees, enable versioning of the buckets of this server that lack it, and return them.
+
+    Versioning can only be suspended afterwards. So nothing is enabled before the server has refused the rule
+    for this reason, or if the target does not exist. Raises CommandFailed.
+    """
+    buckets = [name for name in _local_buckets(server, bucket, target) if not _has_versioning(server, name)]
+    if not buckets:
+        raise refusal
+    names = " and ".join(buckets)
+    question = (
+        f"Replication needs versioning, which keeps deleted and replaced objects. Enable it for {names}?"
+    )
+    if not is_agreed and not confirm(question, f"{refusal}: add --versioning to enable it for {names}"):
+        raise CommandFailed("the rule was not added, because replication needs versioning")
+    for name in buckets:
+        stored_rules.put_document(
+            server, name, "versioning", xml.write(shapes.VersioningConfiguration(status="Enabled"))
+        )
+        print_error(
+            f"{name}: versioning is enabled; to limit how long old versions are kept, run "
+            f"`bleepstore admin keep-deleted {name} 30d`"
+        )
+    return buckets
+
+
+def _local_buckets(server: BlockingClient, bucket: str, target: str) -> Iterator[str]:
+    """Yield the source, and the target if it is a bucket of this server."""
+    yield bucket
+    try:
+        targets = server.call("GET", "configuration")["settings"]["replication.targets"]["value"]
+    except Refusal:  # only administrators can tell the two apart, so the target stays unchanged
+        return
+    if target in targets:  # the name means another server, even if this one has such a bucket
+        return
+    if target == bucket:
+        raise CommandFailed(f"{bucket} cannot be copied to itself: name another target")
+    yield target
+
+
+def _has_versioning(server: BlockingClient, bucket: str) -> bool:
+    try:
+        return b">Enabled</Status>" in server.request(
+            "GET", stored_rules.bucket_path(bucket), {"versioning": ""}
+        )
+    except Refusal as refusal:
+        if refusal.code != "NoSuchBucket":
+            raise
+        raise CommandFailed(f"{bucket} is neither a bucket nor a name in replication.targets") from refusal

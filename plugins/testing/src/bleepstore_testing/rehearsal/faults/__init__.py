@@ -6,7 +6,8 @@
 ``fault_errors.py``    the errors that a fault can send
 ``active_faults.py``   the faults in effect, their counts and waiting requests
 ``injection.py``       the interceptor: delays, holds, errors and disconnects
-``body_effects.py``    selects the effects on bodies and listings, a file for each
 ``fault_calls.py``     the admin calls
 =====================  ===========================================================
+
+Each effect on bodies and listings has its own file, which ``injection.py`` imports at first use.
 """

@@ -20,13 +20,17 @@ from bleepstore.http.request_body import RequestBody
 
 from bleepstore_testing.rehearsal.client_requests import is_of_test
 from bleepstore_testing.rehearsal.faults.active_faults import ActiveFaults, Match
-from bleepstore_testing.rehearsal.faults.body_effects import with_body_effects
+from bleepstore_testing.rehearsal.faults.authorized_effects import when_authorized
 from bleepstore_testing.rehearsal.faults.fault import ERROR_IN_BODY
 from bleepstore_testing.rehearsal.faults.fault_errors import error_of
 
 _ERROR_CODE = re.compile(rb"<Error><Code>([^<]+)")
 _select_by_keys = lazy(f"{__package__}.keys_in_body.select_by_keys")
 _damage_reply = lazy(f"{__package__}.reply_damage.damage_reply")
+_short_page = lazy(f"{__package__}.short_pages.short_page")
+_error_in_body = lazy(f"{__package__}.error_in_body.error_in_body")
+_fail_keys = lazy(f"{__package__}.failed_deletions.fail_keys")
+_limit_bandwidth = lazy(f"{__package__}.bandwidth.limit_bandwidth")
 
 
 async def inject(x: Exchange, handler: Handler) -> Reply:
@@ -51,7 +55,7 @@ async def _run(x: Exchange, matches: list[Match], handler: Handler) -> Reply:
     if after and x.operation.name in ERROR_IN_BODY:
         handler = partial(completed, handler)
     for match in reversed(matches):
-        handler = with_body_effects(match, handler)
+        handler = _with_body_effects(match, handler)
     reply = await handler(x)
     if not after or reply.status >= 400 or x.error:
         return reply
@@ -94,3 +98,20 @@ async def _act(match: Match) -> None:
         raise ClientGone  # the server aborts the connection and logs nothing
     if fails:
         raise error_of(fault, x)
+
+
+def _with_body_effects(match: Match, handler: Handler) -> Handler:
+    """Wrap ``handler`` in the effects of one fault on bodies and listings, except those of ``reply_damage``.
+
+    An effect calls ``match.take()`` when it is about to act, and does nothing if the result is false.
+    """
+    fault = match.fault
+    if fault.page_size is not None:
+        handler = partial(when_authorized, partial(_short_page, match), handler)
+    if fault.when == "body":
+        handler = partial(when_authorized, partial(_error_in_body, match), handler)
+    if fault.fails_keys_of(match.x.operation.name):
+        handler = partial(when_authorized, partial(_fail_keys, match), handler)
+    if fault.bandwidth is not None:
+        handler = partial(_limit_bandwidth, match, handler)
+    return handler
