@@ -8,8 +8,8 @@ from bleepstore.client import ClientError
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.sections import deleted_objects
 from bleepstore_console.visitor import Visitor, screen
 
@@ -34,7 +34,7 @@ async def may_create(visitor: Visitor) -> bool:
     """Whether the visitor may create buckets with names like the one that he sees first."""
     with suppress_error(403):
         buckets = await visitor.client.list_buckets()
-        return not buckets or "s3:CreateBucket" in await rights(visitor.client, buckets[0].name)
+        return not buckets or "s3:CreateBucket" in await allowed_actions(visitor.client, buckets[0].name)
     return False
 
 

@@ -14,7 +14,7 @@ from starlette.responses import HTMLResponse, Response, StreamingResponse
 
 from bleepstore_console.field_values import to_field
 from bleepstore_console.file_types import file_type
-from bleepstore_console.rights import may_configure
+from bleepstore_console.permissions import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 SECONDS_PER_DAY = 86_400

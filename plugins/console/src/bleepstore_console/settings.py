@@ -18,8 +18,8 @@ from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.forms import SMALL_FORM, FormLimits
 from bleepstore_console.notices import Undo
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.sections import deletion, lifecycle_rules, website
 from bleepstore_console.sections.documents import read_text, write_text
 from bleepstore_console.sections.form_values import MAX_DAYS, Entered, text
@@ -115,7 +115,7 @@ async def show(
     wanted = section_of(requested)
     # Before the state: if a setting changes between both reads, its form is refused.
     readable = await _readable(visitor)
-    allowed = await rights(visitor.client, bucket)
+    allowed = await allowed_actions(visitor.client, bucket)
     may_delete = bool(readable) and "s3:DeleteBucket" in allowed
     is_deletion = requested == DELETE and may_delete
     section = wanted if wanted in readable else None if is_deletion else next(iter(readable), None)
@@ -137,7 +137,7 @@ async def show(
         serves_folder=is_deletion and await visitor.server.serves_folder(visitor.client),
         problem=problem,
         is_conflict=problem is not None and problem.code == CHANGED,
-        rights=allowed,
+        permissions=allowed,
         **values,
     )
 

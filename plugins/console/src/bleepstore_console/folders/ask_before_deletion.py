@@ -12,8 +12,8 @@ from bleepstore_console.disconnects import while_connected
 from bleepstore_console.folders.deletions import too_many_objects, versioning
 from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
 from bleepstore_console.folders.system_files import hides_system_files, is_system_file
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import size
-from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
 NAMED = 8
@@ -59,7 +59,7 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
             sum(each.hidden for each in folders),
         ),
         versioning=await versioning(client, bucket, selection.prefix),
-        rights=await rights(client, bucket, selection.prefix),
+        permissions=await allowed_actions(client, bucket, selection.prefix),
     )
 
 

@@ -10,7 +10,7 @@ from bleepstore.client import Client, ClientError
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import pages_of_keys, suppress_error
-from bleepstore_console.rights import rights, rights_reply
+from bleepstore_console.permissions import allowed_actions, permissions_reply
 from bleepstore_console.signing_in.sessions import Session
 from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
@@ -49,7 +49,7 @@ async def versioning(client: Client, bucket: str, prefix: str) -> str:
 async def _versioning_of_folder(client: Client, bucket: str, prefix: str) -> str:
     """BleepStore names the state to a user who may delete objects in the folder."""
     try:
-        return (await rights_reply(client, bucket, prefix)).get("versioning", UNKNOWN) or ""
+        return (await permissions_reply(client, bucket, prefix)).get("versioning", UNKNOWN) or ""
     except ClientError:
         return UNKNOWN
 
@@ -94,7 +94,7 @@ async def _can_restore(client: Client, bucket: str, key: str) -> bool:
     # While versioning is suspended, the marker "null" replaces the version "null".
     if marker in (None, "null"):
         return False
-    return "s3:DeleteObjectVersion" in await rights(client, bucket, key)
+    return "s3:DeleteObjectVersion" in await allowed_actions(client, bucket, key)
 
 
 def take_deletion(visitor: Visitor, bucket: str, deletion_id: str) -> Sequence[str]:

@@ -30,8 +30,8 @@ from bleepstore_console.folders.system_files import hides_system_files
 from bleepstore_console.notices import Undo
 from bleepstore_console.objects.object_mover import MAX_KEY
 from bleepstore_console.objects.object_panel import object_panel
+from bleepstore_console.permissions import allowed_actions, may_upload
 from bleepstore_console.rendering import address, folders_and_objects
-from bleepstore_console.rights import may_upload, rights
 from bleepstore_console.snapshot_calls import origin_of
 from bleepstore_console.thumbnails.requests import has_thumbnail
 from bleepstore_console.visitor import Visitor, screen
@@ -60,7 +60,7 @@ async def show(visitor: Visitor) -> Response:
         _listing(visitor, bucket, prefix),
         object_panel(visitor, bucket, key),
         versioning(visitor.client, bucket, prefix),
-        rights(visitor.client, bucket, prefix),
+        allowed_actions(visitor.client, bucket, prefix),
     )
     view = query.get("view") if query.get("view") in VIEWS else visitor.request.cookies.get(VIEW_COOKIE)
     is_empty = listing and prefix.endswith("/") and not (listing.folders or listing.objects)
@@ -77,7 +77,7 @@ async def show(visitor: Visitor) -> Response:
         without_thumbnails=LEFT_OUT,
         keeps_versions=await has_history(visitor.client, bucket, prefix, versions),
         deletion_path=deletion_path(versions),
-        rights=allowed,
+        permissions=allowed,
         forked_from=None if prefix else await origin_of(visitor),
         search=Search(bucket, folder=prefix),
         found=None,

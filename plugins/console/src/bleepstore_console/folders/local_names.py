@@ -31,8 +31,8 @@ def local_part(name: str) -> str:
         stem = name
         dot = ""
         ending = ""
-    room = MAX_BYTES - len((dot + ending).encode())
-    return stem.encode()[:room].decode(errors="ignore") + dot + ending
+    max_stem_bytes = MAX_BYTES - len((dot + ending).encode())
+    return stem.encode()[:max_stem_bytes].decode(errors="ignore") + dot + ending
 
 
 class LocalNames:

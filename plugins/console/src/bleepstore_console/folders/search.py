@@ -16,8 +16,8 @@ from bleepstore_console.folders.deletions import deletion_path, versioning
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.object_search import Found, Search
 from bleepstore_console.folders.system_files import hides_system_files, is_system_file
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import render
-from bleepstore_console.rights import rights
 from bleepstore_console.shared_folders import own_folders
 from bleepstore_console.visitor import Visitor, screen
 
@@ -70,7 +70,7 @@ async def show(visitor: Visitor) -> Response:
         found=shown,
         hidden=len(found) - len(shown),
         after=following,
-        rights=await rights(visitor.client, search.bucket, search.folder),
+        permissions=await allowed_actions(visitor.client, search.bucket, search.folder),
         deletion_path=deletion_path(await versioning(visitor.client, search.bucket, search.folder)),
     )
 

@@ -22,8 +22,8 @@ from bleepstore_console.history import deleted_objects
 from bleepstore_console.history.deleted_objects import Deleted, deleted_among, next_deleted, position_after
 from bleepstore_console.history.last_deletion import last_deletion
 from bleepstore_console.objects.object_mover import MAX_KEY
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
 SHOWN = 200
@@ -59,7 +59,7 @@ async def show(visitor: Visitor) -> Response:
         parents=parents(prefix),
         rows=rows,
         is_searching=bool(rows.following) and len(rows) < SHOWN,
-        rights=await rights(visitor.client, bucket, prefix),
+        permissions=await allowed_actions(visitor.client, bucket, prefix),
     )
 
 

@@ -6,8 +6,8 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.objects.object_properties import Properties
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
 SHOWN = 200
@@ -28,7 +28,7 @@ async def show(visitor: Visitor) -> Response:
         parents=parents(prefix),
         versions=versions[:SHOWN],
         has_more=len(versions) > SHOWN,
-        rights=await rights(visitor.client, bucket, prefix),
+        permissions=await allowed_actions(visitor.client, bucket, prefix),
     )
 
 

@@ -74,7 +74,7 @@ class JobObjects:
         fits = len(self.folders) <= MAX_PREFIXES and all(map(str.isprintable, self.folders))
         return fits and not self.keys and self.search is None
 
-    async def within_rights(self, visitor: Visitor) -> JobObjects:
+    async def within_permissions(self, visitor: Visitor) -> JobObjects:
         """A person who may not list the whole bucket searches in the same folder as the page of results."""
         if self.search is None:
             return self

@@ -16,7 +16,7 @@ from bleepstore_console.folders.selection import MAX_CHOSEN
 from bleepstore_console.jobs.job_actions import ACTIONS, bucket_and_folder_of
 from bleepstore_console.jobs.job_objects import JobObjects
 from bleepstore_console.jobs.job_pages import job_calls
-from bleepstore_console.rights import rights
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_FIELDS = MAX_CHOSEN + 20
@@ -34,7 +34,7 @@ async def ask_for_selection(visitor: Visitor) -> Response:
 
 async def ask_for_search(visitor: Visitor) -> Response:
     objects = JobObjects.of_search(visitor.bucket, visitor.query)
-    return await _form_page(visitor, await objects.within_rights(visitor))
+    return await _form_page(visitor, await objects.within_permissions(visitor))
 
 
 async def ask_for_path(visitor: Visitor) -> Response:
@@ -54,9 +54,9 @@ async def _form_page(
     visitor: Visitor, objects: JobObjects, typed: Mapping[str, str] = {}, cause: str = "", status: int = 200
 ) -> Response:
     await job_calls(visitor).check_may_create()
-    allowed = await rights(visitor.client, objects.bucket, objects.prefix)
+    allowed = await allowed_actions(visitor.client, objects.bucket, objects.prefix)
     if objects.keys or objects.folders:  # a policy can give more rights for these than for their folder
-        allowed |= await rights(visitor.client, objects.bucket, (*objects.folders, *objects.keys)[0])
+        allowed |= await allowed_actions(visitor.client, objects.bucket, (*objects.folders, *objects.keys)[0])
     has_lock = True  # if the visitor may not read the configuration
     try:
         await visitor.client.document("GET", f"/{objects.bucket}", {"object-lock": ""})

@@ -7,7 +7,7 @@ from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.folders.ordering import natural
-from bleepstore_console.rights import may_upload, rights
+from bleepstore_console.permissions import allowed_actions, may_upload
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_SHOWN = 1000
@@ -23,7 +23,10 @@ async def show(visitor: Visitor) -> Response:
         return JSONResponse({"places": await _buckets(visitor), "after": "", "may_write": False})
     try:
         prefixes, after = await _folders(visitor, bucket, prefix)
-        is_unlisted, may_write = False, "s3:PutObject" in await rights(visitor.client, bucket, prefix)
+        is_unlisted, may_write = (
+            False,
+            "s3:PutObject" in await allowed_actions(visitor.client, bucket, prefix),
+        )
     except ClientError as error:
         if error.code != "AccessDenied":
             raise

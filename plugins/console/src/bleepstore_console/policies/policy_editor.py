@@ -10,6 +10,7 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.forms import KIB, FormLimits
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.policies import examples
 from bleepstore_console.policies.explanations import ACTIONS, Answer, Draft, Question, explain, may_ask
 from bleepstore_console.policies.policy_text import (
@@ -21,9 +22,8 @@ from bleepstore_console.policies.policy_text import (
     mistake_in,
 )
 from bleepstore_console.policies.stored_policies import BUILT_IN, LIST, PolicyPlace
-from bleepstore_console.rights import rights
 from bleepstore_console.users.account_details import AccountDetails, read_account
-from bleepstore_console.users.iam_rights import iam_rights
+from bleepstore_console.users.iam_permissions import iam_permissions
 from bleepstore_console.users.users_page import sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
@@ -175,13 +175,13 @@ async def _may_save_and_delete(visitor: Visitor, editor: Editor) -> tuple[bool, 
     place = editor.place
     account = editor.account
     if place.kind == "bucket":
-        may_change = "s3:PutBucketPolicy" in await rights(visitor.client, place.holder)
+        may_change = "s3:PutBucketPolicy" in await allowed_actions(visitor.client, place.holder)
         return may_change, may_change
     if place.kind == "managed":
-        may = await iam_rights(visitor, place.arn)
+        may = await iam_permissions(visitor, place.arn)
         return may("CreatePolicyVersion" if place.arn else "CreatePolicy"), may("DeletePolicy")
     holder = account and (account.user if place.kind == "user" else account.group)(place.holder)
-    may = await iam_rights(visitor, holder.arn if holder else "")
+    may = await iam_permissions(visitor, holder.arn if holder else "")
     return may(f"Put{place.kind.title()}Policy"), may(f"Delete{place.kind.title()}Policy")
 
 

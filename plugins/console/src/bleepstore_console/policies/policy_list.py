@@ -9,7 +9,7 @@ from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.policies.explanations import ACTIONS, Question, explain, may_ask
 from bleepstore_console.policies.stored_policies import LIST, PolicyPlace
 from bleepstore_console.users.account_details import ManagedPolicy, read_account
-from bleepstore_console.users.iam_rights import iam_rights
+from bleepstore_console.users.iam_permissions import iam_permissions
 from bleepstore_console.users.users_page import sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
@@ -40,7 +40,7 @@ async def show(visitor: Visitor) -> Response:
             for right in rights
             if right.is_inline and not right.named
         ],
-        may=await iam_rights(visitor),
+        may=await iam_permissions(visitor),
         may_ask=await may_ask(visitor),
         actions=ACTIONS,
         question=question,

@@ -9,7 +9,7 @@ from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.rights import rights_reply
+from bleepstore_console.permissions import permissions_reply
 from bleepstore_console.sections.form_values import invalid, text
 from bleepstore_console.visitor import Visitor
 
@@ -51,7 +51,7 @@ async def count_snapshots(visitor: Visitor) -> int:
     """The snapshots that prevent a deletion. The visitor does not need the right to list them."""
     if visitor.server.is_bleepstore:
         with suppress_error(403, 404):
-            return int((await rights_reply(visitor.client, visitor.bucket, "")).get("snapshots", 0))
+            return int((await permissions_reply(visitor.client, visitor.bucket, "")).get("snapshots", 0))
     return 0
 
 

@@ -28,7 +28,7 @@ from bleepstore_console.sections.documents import (
 from bleepstore_console.sections.form_values import invalid, text
 
 READ = "s3:GetObject"
-ACL_RIGHTS = {
+ACL_PERMISSIONS = {
     "READ": "list the objects",
     "WRITE": "upload and delete objects",
     "READ_ACP": "read the ACL",
@@ -42,9 +42,9 @@ class Readers(NamedTuple):
 
     is_public: bool
     """Whether the policy lets everyone read all objects."""
-    has_other_public_rights: bool
+    has_other_public_permissions: bool
     """Whether other statements of the policy give everyone rights."""
-    acl_rights: list[str]
+    acl_permissions: list[str]
     """What the ACL of the bucket lets everyone do, in words."""
     is_blocked: bool
     """Whether a public access block takes the effect from public policies."""
@@ -59,15 +59,15 @@ async def read(client: Client, bucket: str) -> Readers:
         await read_if_allowed(client, bucket, document)
         for document in (POLICY_STATUS, PUBLIC_ACCESS_BLOCK, ACL)
     ]
-    rights = [
-        ACL_RIGHTS.get(grant.findtext("Permission") or "", "")
+    permissions = [
+        ACL_PERMISSIONS.get(grant.findtext("Permission") or "", "")
         for grant in ([] if acl is None else acl.iterfind("AccessControlList/Grant"))
         if grant.findtext("Grantee/URI") == EVERYONE
     ]
     return Readers(
         is_public=is_public,
-        has_other_public_rights=not is_public and is_true(status, "IsPublic"),
-        acl_rights=[] if is_true(block, "IgnorePublicAcls") else rights,
+        has_other_public_permissions=not is_public and is_true(status, "IsPublic"),
+        acl_permissions=[] if is_true(block, "IgnorePublicAcls") else permissions,
         is_blocked=is_true(block, "RestrictPublicBuckets"),
         policy=policy,
     )

@@ -11,8 +11,8 @@ from bleepstore_console.folders.entries import is_marker
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.ordering import PAGE
 from bleepstore_console.history.past_folder import finish_undo
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.snapshot_calls import get_snapshot, snapshot_header, snapshot_path
 from bleepstore_console.visitor import Visitor, screen
 
@@ -40,7 +40,7 @@ async def show(visitor: Visitor) -> Response:
             if not is_marker(each.key, each.size, prefix)
         ],
         following=page.following,
-        rights=await rights(visitor.client, bucket, prefix),
+        permissions=await allowed_actions(visitor.client, bucket, prefix),
     )
 
 

@@ -7,8 +7,8 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import SIGNED_OUT
+from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.rights import rights
 from bleepstore_console.snapshot_calls import (
     BucketCopy,
     check_server,
@@ -35,7 +35,7 @@ async def show(visitor: Visitor, *, problem: ClientError | None = None, entered:
         refusal = error
     if visitor.wants_data():
         return progress_response(*snapshots)
-    allowed, origin = await gather(rights(visitor.client, visitor.bucket), origin_of(visitor))
+    allowed, origin = await gather(allowed_actions(visitor.client, visitor.bucket), origin_of(visitor))
     return await visitor.page(
         "snapshots/snapshots.html",
         problem.status if problem else 200,
@@ -45,7 +45,7 @@ async def show(visitor: Visitor, *, problem: ClientError | None = None, entered:
         problem=problem,
         entered=entered,
         origin=origin,
-        rights=allowed,
+        permissions=allowed,
     )
 
 

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 from bleepstore.client import OwnFolders
 
-ALL_RIGHTS = OwnFolders(actions=frozenset({"s3:ListAllMyBuckets", "s3:CreateBucket"}))
+ALL_PERMISSIONS = OwnFolders(actions=frozenset({"s3:ListAllMyBuckets", "s3:CreateBucket"}))
 CHECK_KEY = "aws sts get-caller-identity"
 """It needs no right and changes nothing."""
 
@@ -28,7 +28,7 @@ class Lines(NamedTuple):
 
 
 def connection_lines(
-    endpoint: str, region: str, access_key: str, secret_key: str, own: OwnFolders = ALL_RIGHTS
+    endpoint: str, region: str, access_key: str, secret_key: str, own: OwnFolders = ALL_PERMISSIONS
 ) -> list[Lines]:
     """The settings for an address and a key pair that can reach ``own``. An access key can need quotes."""
     parts = urlsplit(endpoint)

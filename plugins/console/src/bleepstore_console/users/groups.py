@@ -13,7 +13,7 @@ from bleepstore_console.notices import Undo
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import Group, read_account
 from bleepstore_console.users.grants import add_rights, removed_rights
-from bleepstore_console.users.iam_rights import has_limited_key, iam_rights
+from bleepstore_console.users.iam_permissions import has_limited_key, iam_permissions
 from bleepstore_console.users.named_rights import missing_buckets, missing_folders
 from bleepstore_console.users.users_page import Refusal, back_to, refusal_of, refuse, sentence_of
 from bleepstore_console.visitor import Visitor, screen
@@ -28,8 +28,8 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     refusal, account = refusal or Refusal(), await read_account(visitor.client)
     group = account.group(refusal.typed.get("group") or visitor.query.get("group"))
     named = [each for right in (group.rights if group else ()) for each in right.named]
-    may_any = await iam_rights(visitor)
-    may = may_any if group is None else await iam_rights(visitor, group.arn)
+    may_any = await iam_permissions(visitor)
+    may = may_any if group is None else await iam_permissions(visitor, group.arn)
     is_editable = group is not None and not group.is_configured
     offered = {
         "group": may_any("CreateGroup"),

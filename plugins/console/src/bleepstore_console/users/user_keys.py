@@ -16,7 +16,7 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.notices import Undo
 from bleepstore_console.users.connection_lines import (
-    ALL_RIGHTS,
+    ALL_PERMISSIONS,
     connection_lines,
     cyberduck_profile,
     next_commands,
@@ -111,7 +111,7 @@ async def _own_folders(visitor: Visitor, access_key: str, secret_key: Secret) ->
     try:
         return await visitor.server.client(visitor.request, access_key, secret_key).own_folders()
     except ClientError:
-        return ALL_RIGHTS
+        return ALL_PERMISSIONS
 
 
 async def change_key(visitor: Visitor) -> Response:

@@ -12,7 +12,7 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import read_account
-from bleepstore_console.users.iam_rights import has_limited_key, iam_rights
+from bleepstore_console.users.iam_permissions import has_limited_key, iam_permissions
 from bleepstore_console.users.named_rights import missing_buckets, missing_folders
 from bleepstore_console.users.user_list import MAX_KEYS, Key, User, keys_of, with_use_of_keys
 from bleepstore_console.visitor import Visitor
@@ -70,8 +70,8 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
             keys = await keys_of(client, None)
     elif user is not None:
         keys = await keys_of(client, user.name)
-    may_any = await iam_rights(visitor)
-    may = may_any if user is None else await iam_rights(visitor, user.arn)
+    may_any = await iam_permissions(visitor)
+    may = may_any if user is None else await iam_permissions(visitor, user.arn)
     is_editable = user is not None and not user.is_configured
     has_keys = bool(keys) if users is None else is_editable
     offered = {

@@ -31,10 +31,10 @@ async def account_limit(services: Services, owner: str) -> int:
     return MAX_BYTES if quota is None else min(max(quota, MIN_BYTES), MAX_BYTES)
 
 
-async def make_room(services: Services, owner: str, request: bytes) -> None:
+async def expire_surplus_jobs(services: Services, owner: str, request: bytes) -> None:
     """Let ended jobs expire early if they take too much. The command CreateJob then deletes them.
 
-    ``request`` creates the new job. Raises S3Error TooManyRequestsException if the open jobs leave no room.
+    ``request`` creates the new job. Raises S3Error TooManyRequestsException if the open jobs leave no space.
     """
     limit = await account_limit(services, owner)
     jobs = await job_reads(services).sizes(owner, open_tasks=False)
@@ -75,7 +75,7 @@ class TaskSpace:
         self._left = 0
 
     async def take(self, size: int) -> None:
-        """Call it before tasks are added. Raises JobFailed, and JobWaits if ending jobs will make room."""
+        """Call it before tasks are added. Raises JobFailed, and JobWaits if ending jobs will free space."""
         if size > self._left:  # at the beginning, and at the limit: other jobs may have ended since then
             await self._count(size)
         self._left -= size

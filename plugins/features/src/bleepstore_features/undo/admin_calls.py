@@ -64,15 +64,15 @@ async def undo(call: Call) -> Json:
 
     ``dry_run``: only count. Raises AdminError QuotaExceeded if the quota does not suffice for all objects.
     """
-    from bleepstore_features.undo.permissions import UndoRights
+    from bleepstore_features.undo.permissions import UndoPermissions
     from bleepstore_features.undo.undo import Stopped, Undo
     from bleepstore_features.undo.unfinished_undos import Run, UnfinishedUndos
 
     prefix, dry_run = await checked_arguments(call)
     bucket = await _versioned_bucket(call)
     time = _time(call, bucket, call.content["to"], "to")
-    rights = UndoRights(call.exchange, bucket)
-    work = Undo(call.services, bucket, time, prefix, rights.may, event_origin(call, bucket))
+    permissions = UndoPermissions(call.exchange, bucket)
+    work = Undo(call.services, bucket, time, prefix, permissions.may, event_origin(call, bucket))
     goal = precise(time)
     unfinished = UnfinishedUndos(call.exchange, bucket, prefix)
     first = await unfinished.first_run(goal)

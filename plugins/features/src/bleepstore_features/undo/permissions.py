@@ -19,7 +19,7 @@ READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 DELETE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Scope.BUCKET)
 
 
-class UndoRights:
+class UndoPermissions:
     """``snapshot``: the hidden bucket from which objects are restored, instead of older versions.
 
     Without ``has_versions``, only another undo brings a replaced object back, so the caller must own it.

@@ -17,7 +17,7 @@ from bleepstore.metadata.bucket_copies import BucketCopy
 from bleepstore.metadata.version_ids import VERSIONING
 
 from bleepstore_features.undo.admin_calls import check_quota, checked_arguments, event_origin, precise
-from bleepstore_features.undo.permissions import UndoRights
+from bleepstore_features.undo.permissions import UndoPermissions
 from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
 from bleepstore_features.undo.unfinished_undos import Run, UnfinishedUndos
@@ -35,8 +35,8 @@ async def restore_snapshot(call: Call) -> Json:
     await authorize_snapshots(call.exchange, bucket, READ_SNAPSHOT, "Undo reads the snapshot.")
     snapshot = await _ready_snapshot(call, bucket)
     has_versions = await services.metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
-    rights = UndoRights(call.exchange, bucket, snapshot.bucket, has_versions=has_versions)
-    work = SnapshotUndo(services, bucket, snapshot, prefix, rights.may, event_origin(call, bucket))
+    permissions = UndoPermissions(call.exchange, bucket, snapshot.bucket, has_versions=has_versions)
+    work = SnapshotUndo(services, bucket, snapshot, prefix, permissions.may, event_origin(call, bucket))
     unfinished = UnfinishedUndos(call.exchange, bucket, prefix)
     first, first_kept = await _first_run(call, unfinished, snapshot, has_versions=has_versions)
     try:

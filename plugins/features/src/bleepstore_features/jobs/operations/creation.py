@@ -35,7 +35,7 @@ from bleepstore_features.jobs.operations.documents import control_document
 from bleepstore_features.jobs.operations.permissions import reads_of, requested_job
 from bleepstore_features.jobs.preparation import add_tasks, end_preparation, is_uploaded
 from bleepstore_features.jobs.reports import EXPECTED_OWNER, REPORT_FORMAT, manifest_folder, report_folder
-from bleepstore_features.jobs.space import TaskSpace, make_room
+from bleepstore_features.jobs.space import TaskSpace, expire_surplus_jobs
 from bleepstore_features.jobs.state import PAGE, BatchJob
 from bleepstore_features.jobs.task_requests import tag_shapes, task_requests
 from bleepstore_features.jobs.values import CSV, INVENTORY, object_of
@@ -75,7 +75,7 @@ async def create_job(x: Exchange) -> Reply:
         creator=await describe_creator(x),
         request=xml.write(request),
     )
-    await make_room(x.services, account.id, command.request)
+    await expire_surplus_jobs(x.services, account.id, command.request)
     try:
         job = await reads.job(await x.services.metadata.apply(command))
     except Refused as refused:

@@ -129,11 +129,11 @@ class AnnotationTests(KitBase):
         """A client may have replaced the annotation in the meantime."""
         _, version = await _new_object(store)
         plain = await _annotate(store, version, "a")
-        sealed = replace(plain, blob=store.new_blob(), encryption=Encryption("AES256", 1, "key"))
+        encrypted = replace(plain, blob=store.new_blob(), encryption=Encryption("AES256", 1, "key"))
         with refused(Reason.OBJECT_CHANGED):
-            await store.apply(PutAnnotation, **_place(version), annotation=sealed, data=b"sealed")
-        for replaces, expected in (("other", (plain, b"text")), (plain.blob, (sealed, b"sealed"))):
+            await store.apply(PutAnnotation, **_place(version), annotation=encrypted, data=b"sealed")
+        for replaces, expected in (("other", (plain, b"text")), (plain.blob, (encrypted, b"sealed"))):
             await store.apply(
-                RekeyAnnotation, **_place(version), annotation=sealed, data=b"sealed", replaces=replaces
+                RekeyAnnotation, **_place(version), annotation=encrypted, data=b"sealed", replaces=replaces
             )
             assert await _reads(store).get(version, "a") == expected

@@ -221,16 +221,16 @@ class UsageTests(KitBase):
         if not (await store.engine.usage(bucket.owner, bucket.id)).overhead:
             return  # an engine may count only sizes
         big = ObjectProperties(owner=OWNER, tags=bytes(1001), acl=bytes(1000))
-        for room, write in (
+        for needed_bytes, write in (
             (1024, partial(store.put, bucket, "empty", size=0)),
             (1024, partial(store.begin, bucket, "k")),
             (1000, partial(store.put_document, bucket, "k", "tags", bytes(1001))),
             (1000, partial(store.put, bucket, "k", size=0, properties=big)),
         ):
-            await limit_bytes(store, bucket, room - 1)
+            await limit_bytes(store, bucket, needed_bytes - 1)
             with refused(Reason.QUOTA_EXCEEDED):
                 await write()
-            await limit_bytes(store, bucket, room + 100)
+            await limit_bytes(store, bucket, needed_bytes + 100)
             await write()
         used = await store.engine.usage(bucket.owner, bucket.id)
         assert (used.bytes, used.objects, used.overhead > 5 * 1024) == (0, 2, True)

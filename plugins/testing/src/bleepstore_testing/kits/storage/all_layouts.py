@@ -167,10 +167,10 @@ class StorageKit(ReadingTests):
     ) -> None:
         blob = await self.put(storage, b"kept")
         await storage.stop()
-        stranger = make_backend()
+        other_backend = make_backend()
         with pytest.raises(StoreMismatch):
-            await stranger.start("f" * 32, fresh=fresh)
-        async with self.reopened(make_backend, stranger) as again:
+            await other_backend.start("f" * 32, fresh=fresh)
+        async with self.reopened(make_backend, other_backend) as again:
             assert await self.read(again, blob) == b"kept"
 
     async def test_an_empty_place_beside_other_metadata_is_refused(

@@ -187,8 +187,8 @@ def test_keys_are_deleted_one_by_one_as_the_policy_says(s3, anonymous, filled, p
 
 @pytest.mark.second_account
 def test_another_account_is_named_by_its_id(s3, other, anonymous, filled, put_policy):
-    stranger = other.list_buckets()["Owner"]["ID"]
-    put_policy(statement("Allow", "s3:GetObject", "{}/*", {"CanonicalUser": stranger}))
+    other_id = other.list_buckets()["Owner"]["ID"]
+    put_policy(statement("Allow", "s3:GetObject", "{}/*", {"CanonicalUser": other_id}))
     assert other.get_object(Bucket=filled, Key="secret/a")["Body"].read() == b"content"
     expect_denied(anonymous.get_object, Bucket=filled, Key="secret/a")
     expect_denied(other.get_bucket_policy, Bucket=filled)
@@ -196,9 +196,9 @@ def test_another_account_is_named_by_its_id(s3, other, anonymous, filled, put_po
 
 @pytest.mark.second_account
 def test_a_policy_opens_no_object_of_another_owner(s3, other, anonymous, filled, put_policy):
-    stranger = other.list_buckets()["Owner"]["ID"]
+    other_id = other.list_buckets()["Owner"]["ID"]
     put_policy(
-        statement("Allow", "s3:PutObject", "{}/*", {"CanonicalUser": stranger}),
+        statement("Allow", "s3:PutObject", "{}/*", {"CanonicalUser": other_id}),
         {**statement("Allow", "s3:GetObject", "{}/*"), "Sid": "reading"},
     )
     other.put_object(Bucket=filled, Key="theirs", Body=b"x")
@@ -208,8 +208,8 @@ def test_a_policy_opens_no_object_of_another_owner(s3, other, anonymous, filled,
 @pytest.mark.second_account
 def test_the_policy_itself_is_the_owners_whatever_it_allows(s3, other, filled, put_policy):
     """API_GetBucketPolicy: "...not using an identity that belongs to the bucket owner's account": 405."""
-    stranger = other.list_buckets()["Owner"]["ID"]
-    text = put_policy(statement("Allow", "s3:*BucketPolicy", "{}", {"CanonicalUser": stranger}))
+    other_id = other.list_buckets()["Owner"]["ID"]
+    text = put_policy(statement("Allow", "s3:*BucketPolicy", "{}", {"CanonicalUser": other_id}))
     for refuse in (
         lambda: other.get_bucket_policy(Bucket=filled),
         lambda: other.put_bucket_policy(Bucket=filled, Policy=text),
@@ -233,9 +233,9 @@ def test_only_the_initiator_uploads_parts_and_completes(s3, other, anonymous, fi
     upload["UploadId"] = s3.create_multipart_upload(Bucket=filled, Key="k")["UploadId"]
     etag = s3.upload_part(**upload, PartNumber=1, Body=b"mine")["ETag"]
     parts = {"Parts": [{"PartNumber": 1, "ETag": etag}]}
-    for stranger in (other, anonymous):
-        expect_denied(stranger.upload_part, **upload, PartNumber=1, Body=b"theirs")
-        expect_denied(stranger.complete_multipart_upload, **upload, MultipartUpload=parts)
+    for client in (other, anonymous):
+        expect_denied(client.upload_part, **upload, PartNumber=1, Body=b"theirs")
+        expect_denied(client.complete_multipart_upload, **upload, MultipartUpload=parts)
     assert [part["ETag"] for part in other.list_parts(**upload)["Parts"]] == [etag]
     s3.complete_multipart_upload(**upload, MultipartUpload=parts)
     assert s3.get_object(Bucket=filled, Key="k")["Body"].read() == b"mine"
@@ -268,8 +268,8 @@ def test_get_object_attributes_needs_permission_to_read_the_object(anonymous, fi
 
 @pytest.mark.second_account
 def test_a_copy_takes_the_action_of_the_version_that_it_names(other, s3, filled, put_policy):
-    stranger = other.list_buckets()["Owner"]["ID"]
-    put_policy(statement("Allow", ["s3:GetObject", "s3:PutObject"], "{}/*", {"CanonicalUser": stranger}))
+    other_id = other.list_buckets()["Owner"]["ID"]
+    put_policy(statement("Allow", ["s3:GetObject", "s3:PutObject"], "{}/*", {"CanonicalUser": other_id}))
     source = {"Bucket": filled, "Key": "public/a"}
     other.copy_object(Bucket=filled, Key="copy", CopySource=source)
     expect_denied(other.copy_object, Bucket=filled, Key="copy", CopySource={**source, "VersionId": "null"})

@@ -12,7 +12,7 @@ from bleepstore_console.visitor import Visitor
 
 
 @dataclass(frozen=True)
-class IamRights:
+class IamPermissions:
     """``may("CreateUser")`` decides whether a page offers a change."""
 
     actions: frozenset[str] | None
@@ -23,13 +23,13 @@ class IamRights:
         return self.actions is None or any(f"iam:{action}" in self.actions for action in actions)
 
 
-async def iam_rights(visitor: Visitor, arn: str = "") -> IamRights:
+async def iam_permissions(visitor: Visitor, arn: str = "") -> IamPermissions:
     """The visitor's rights for the user, group or policy with this ARN, or else for any of them."""
     try:
         reply = await visitor.client.admin("GET", "iam-rights", resource=arn or None)
     except ClientError:
-        return IamRights(frozenset() if await has_limited_key(visitor) else None)
-    return IamRights(frozenset(reply["actions"]))
+        return IamPermissions(frozenset() if await has_limited_key(visitor) else None)
+    return IamPermissions(frozenset(reply["actions"]))
 
 
 async def has_limited_key(visitor: Visitor) -> bool:

@@ -49,7 +49,7 @@ UNCHECKED_EARLIER = {
 """Actions that an earlier release does not report, each with a similar one from which it is guessed."""
 
 
-async def rights(client: Client, bucket: str, prefix: str = "") -> frozenset[str]:
+async def allowed_actions(client: Client, bucket: str, prefix: str = "") -> frozenset[str]:
     """The changes that the visitor may make in a bucket. If the server does not tell, all are offered.
 
     ``prefix``: the folder for the rights to change objects.
@@ -73,14 +73,14 @@ async def may_upload(client: Client, bucket: str, prefix: str) -> bool:
         return False
 
 
-async def rights_reply(client: Client, bucket: str, prefix: str) -> Any:
+async def permissions_reply(client: Client, bucket: str, prefix: str) -> Any:
     """The reply of ListBucketRights. Raises ClientError."""
     query = {"prefix": prefix} if prefix else {}
     return await client.admin("GET", "buckets", bucket, "rights", **query)
 
 
 async def _ask(client: Client, bucket: str, prefix: str) -> frozenset[str]:
-    reply = await rights_reply(client, bucket, prefix)
+    reply = await permissions_reply(client, bucket, prefix)
     allowed = frozenset[str](reply["actions"])
     if "refused" in reply:
         return allowed
