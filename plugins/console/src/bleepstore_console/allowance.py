@@ -43,7 +43,7 @@ class Activity:
         self._last_at = self._other_at = -RECENT
 
     def note(self, allowance: Allowance, now: float) -> None:
-        """A request of this person has made a step."""
+        """Record that a request of this person has made a step."""
         if allowance is not self._last:
             self._last, self._other_at = allowance, self._last_at
         self._last_at = now
@@ -148,7 +148,10 @@ async def in_allowance(work: Awaitable[T], *, throttled: bool = True) -> T:
 
 
 async def gather(*works: Coroutine[Any, Any, Any]) -> list[Any]:
-    """:func:`asyncio.gather` for the person of the current request. If one fails, the others end."""
+    """Run coroutines concurrently for the person of the current request.
+
+    If one fails, the others are cancelled.
+    """
     tasks = [_task(work) for work in works]
     try:
         return await asyncio.gather(*tasks)

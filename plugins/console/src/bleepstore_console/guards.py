@@ -1,6 +1,6 @@
 """Rules for every request of the console.
 
-- **Host**: a name that a stranger can register is refused (DNS rebinding), unless it is configured.
+- **Host**: a name that anyone can register is refused (DNS rebinding), unless it is configured.
   So is the local name of a website, whose pages would share the console's cookies.
 - **Origin**: cookies ignore ports, so any page of this host could send the visitor's cookie. A write needs an
   ``Origin`` that is the console's own address.
@@ -65,7 +65,7 @@ class Guards:
     """ASGI middleware with these rules."""
 
     def __init__(self, application: ASGIApp, names: Iterable[str], public_url: str | None) -> None:
-        """``names``: host names and domains that the visitor may use, with names below them."""
+        """Guard an application. Visitors may use the hosts and domains in ``names``, and their subdomains."""
         self._application = application
         self._public = origin_of(public_url or "")
         self._names = tuple(name for name in (*names, urlsplit(self._public).hostname) if name)

@@ -52,7 +52,7 @@ UNCHECKED_EARLIER = {
 async def allowed_actions(client: Client, bucket: str, prefix: str = "") -> frozenset[str]:
     """The changes that the visitor may make in a bucket. If the server does not tell, all are offered.
 
-    ``prefix``: the folder for the rights to change objects.
+    ``prefix``: the folder for the permissions to change objects.
     """
     try:
         return await _ask(client, bucket, prefix)

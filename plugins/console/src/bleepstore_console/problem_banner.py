@@ -69,6 +69,6 @@ async def acknowledge(client: Client, quoted_id: str) -> None:
 
 
 def _for_template(problem: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The id is quoted: it can contain the key of an object, and browsers change line ends in forms."""
+    # The id is quoted: it can contain the key of an object, and browsers change line ends in forms.
     quoted_id = quote(problem["id"], errors="surrogatepass")
     return {**problem, "id": quoted_id, "since": datetime.fromisoformat(problem["since"])}

@@ -28,7 +28,7 @@ def size(count: int | None) -> str:
 
 
 def folders_and_objects(folders: int, objects: int, separator: str = ", ") -> str:
-    """``2 folders, 1 object``, without a part that is zero."""
+    """Format counts as ``2 folders, 1 object``, without a part that is zero."""
     counts = {"folder": folders, "object": objects}
     return separator.join(counted(count, noun) for noun, count in counts.items() if count)
 
@@ -111,5 +111,5 @@ async def page_response(template: str, status: int, /, **values: Any) -> Respons
 
 
 def _encoded(text: str) -> bytes:
-    """Metadata and JSON can have halves of surrogate pairs, which UTF-8 does not have."""
+    # Metadata and JSON can have halves of surrogate pairs, which UTF-8 does not have.
     return text.encode(errors="replace")

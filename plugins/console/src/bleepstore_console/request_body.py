@@ -32,7 +32,10 @@ async def receive(
 
 
 async def _skip_rest(request: Request) -> None:
-    """Browsers report a lost connection, and not the reply, if a part of their request is not read."""
+    """Read and discard the rest of the body.
+
+    Browsers report a lost connection, and not the reply, if a part of their request is not read.
+    """
     with contextlib.suppress(ClientDisconnect, RuntimeError):  # RuntimeError: nothing is left
         async for _ in request.stream():
             pass

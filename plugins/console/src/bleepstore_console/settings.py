@@ -78,7 +78,10 @@ async def _text_to_restore(visitor: Visitor, section: Section, form: FormData) -
 
 
 async def _check_unchanged(visitor: Visitor, section: Section, form: FormData) -> None:
-    """Forms of earlier releases have no digest. A new rule overwrites nothing, so it needs none."""
+    """Refuse a change if the setting has changed since the page was opened.
+
+    Forms of earlier releases have no digest. A new rule overwrites nothing, so it needs none.
+    """
     if "seen" not in form or text(form, "do") == "add":
         return
     if text(form, "seen") != _digest(await section.stored(visitor.client, visitor.bucket)):

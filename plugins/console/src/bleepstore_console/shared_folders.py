@@ -51,7 +51,10 @@ def can_open(folder: OwnFolder) -> bool:
 async def own_folders(
     client: Client, bucket: str | None = None, prefix: str | None = None
 ) -> OwnFolders | None:
-    """``None`` if the server does not answer the call, as earlier releases. Pages work without it."""
+    """Ask the server for the visitor's folders.
+
+    Returns ``None`` if the server does not answer the call, as in earlier releases. Pages work without it.
+    """
     with suppress_error(400, 403, 404, 500, 503):
         return await client.own_folders(bucket, prefix)
     return None
@@ -60,7 +63,10 @@ async def own_folders(
 async def shared_with(
     client: Client, notes: dict[str, object], bucket: str | None, prefix: str, *, is_listed: bool
 ) -> Shared:
-    """``is_listed``: ListBuckets has returned the bucket of the page, so an account owns it."""
+    """Find the folders that are shared with the visitor.
+
+    ``is_listed`` says that ListBuckets has returned the bucket of the page, so an account owns it.
+    """
     own = OwnFolders() if IS_ACCOUNT in notes else await own_folders(client)
     if own is None:
         return Shared()

@@ -75,7 +75,7 @@ def progress_response(*copies: BucketCopy) -> Response:
 
 
 def check_server(visitor: Visitor) -> None:
-    """Raises ClientError for other S3 servers, which would ignore the header of a snapshot."""
+    """Refuse other S3 servers, which would ignore the header of a snapshot. Raises ClientError."""
     if not visitor.server.is_bleepstore:
         raise ClientError(404, "NotFound", "Snapshots and forks need a BleepStore server.")
 
@@ -123,7 +123,7 @@ async def origin_of(visitor: Visitor) -> Origin | None:
 
 
 async def named_origin(client: Client, source: str, version: str | None) -> Origin:
-    """``version``: the snapshot from which the fork was made."""
+    """The origin of a fork that was made from the snapshot ``version``, with its name if that is readable."""
     if version:
         with suppress_error(403, 404):
             snapshot = await client.admin("GET", "buckets", source, "snapshots", version)

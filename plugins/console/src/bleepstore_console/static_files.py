@@ -49,7 +49,7 @@ STYLE_SHEETS = sorted(path.name for path in FOLDER.glob("styles/*.css"))
 
 
 async def favicon(request: Request) -> Response:
-    """Browsers request this address for a reply that is not a page, such as a picture."""
+    """Send the icon that browsers request for a reply that is not a page, such as a picture."""
     return FileResponse(FOLDER / "favicon.ico", 200, {"cache-control": "max-age=86400"}, TYPES[".ico"])
 
 

@@ -119,7 +119,7 @@ class Visitor:
 
 
 def wants_data(request: Request) -> bool:
-    """See :meth:`Visitor.wants_data`."""
+    """Whether the request asks for JSON. See :meth:`Visitor.wants_data`."""
     return "application/json" in request.headers.get("accept", "")
 
 
@@ -181,7 +181,7 @@ class _Screen:
 
 
 def _check_query(request: Request) -> None:
-    """Raises ClientError for a long parameter: a page repeats some of them in each of its links."""
+    """Refuse long parameters, because a page repeats some of them in each link. Raises ClientError."""
     if any(len(name) + len(text) > MAX_PARAMETER for name, text in request.query_params.items()):
         raise ClientError(414, "InvalidArgument", "A parameter in the address of this page is too long.")
 

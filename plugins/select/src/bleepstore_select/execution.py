@@ -25,7 +25,7 @@ MAX_NOTES = 10
 
 
 def execute(request: SelectRequest, statement: Statement, channel: ServerChannel, limits: Limits) -> None:
-    """Raises QueryError."""
+    """Run a query, and send its result through the channel. Raises QueryError."""
     try:
         with closing(Pipe(channel)) as pipe:
             database, table = _open(request, statement, channel, limits, pipe)

@@ -185,7 +185,7 @@ class RunningQuery:
             await self._pass_on(payload)
 
     async def _pass_on(self, payload: bytes) -> None:
-        """Wait until the client has room for more. Raises S3Error if it keeps other queries waiting."""
+        """Wait until the client can take more. Raises S3Error if it keeps other queries waiting."""
         timeout = max(self._settings.queue_timeout / 2000, MIN_UNREAD)
         end = self._loop.time() + timeout
         while True:
@@ -216,7 +216,7 @@ class RunningQuery:
         await self._stop.wait()  # the process has ended, and `_forward` finds out why
 
     async def _watch_client(self) -> None:
-        """Raises the error of the connection when the client has left."""
+        """Watch the connection, and raise an error when the client has left."""
         while True:
             await asyncio.sleep(CLIENT_CHECK_INTERVAL)
             if self._x.sender is not None and self._x.sender.may_be_gone:

@@ -60,7 +60,7 @@ class _Builder(TreeBuilder):
 
 
 def parse_request(document: bytes) -> SelectRequest:
-    """Raises QueryError."""
+    """Parse the XML of a request. Raises QueryError."""
     if not document:
         raise QueryError("MissingRequestBodyError", "Request Body is empty.")
     parser = XMLParser(target=_Builder())  # noqa: S314 - without a document type there are no entities
@@ -184,7 +184,10 @@ def _input(parent: Element) -> Serialization:
 
 
 def _with_own_options(root: Element, source: Serialization) -> Serialization:
-    """``BleepStoreOptions`` is not part of S3. ``bleepstore sql`` and the console send it."""
+    """Apply our own options for CSV.
+
+    ``BleepStoreOptions`` is not part of S3. ``bleepstore sql`` and the console send it.
+    """
     name, lines = (root.findtext(f"BleepStoreOptions/{tag}") for tag in ("Encoding", "SkipLines"))
     if name is None and lines is None:
         return source

@@ -77,7 +77,7 @@ class RehearsalPlugin(Feature):
 
     @hookimpl
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:  # type: ignore[override]
-        """This override needs the settings, unlike the base class."""
+        # This override needs the settings, unlike the base class.
         if not _archives(context.settings):
             return ()
         from bleepstore_testing.rehearsal.cold.restore_object import ROW

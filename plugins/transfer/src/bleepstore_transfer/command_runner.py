@@ -46,7 +46,10 @@ class CircuitBreaker:
 
 
 def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
-    """``copies``: also add the options for commands that copy objects. They call ``merge_prefixes``."""
+    """Add the options that the commands share.
+
+    ``copies`` adds those for commands that copy objects. These commands call ``merge_prefixes``.
+    """
     kind, name = (address, "BUCKET[/PREFIX]") if copies else (whole_bucket, "BUCKET")
     text = "only this bucket (repeatable)"
     parser.add_argument("--bucket", action="append", type=kind, default=[], metavar=name, help=text)
@@ -97,7 +100,10 @@ async def run_on_store(
 
 @contextlib.contextmanager
 def _cancelled_by_signals() -> Iterator[list[int]]:
-    """The first signal cancels the current task, a second one ends the process. Yields received signals."""
+    """Cancel the current task at the first signal, and end the process at the second.
+
+    Yields the list of received signals.
+    """
     loop = asyncio.get_running_loop()
     task = asyncio.current_task()
     assert task is not None
@@ -125,7 +131,7 @@ def _cancelled_by_signals() -> Iterator[list[int]]:
 
 @contextlib.asynccontextmanager
 async def counting(report: Report, sizes: Callable[[Report], AsyncIterator[int]]) -> AsyncIterator[None]:
-    """If the progress line is shown, compute its totals while the block runs.
+    """Compute the totals of the progress line while the block runs, if the line is shown.
 
     ``sizes`` yields the bytes to read for each object. Its argument is a report that prints nothing.
     """

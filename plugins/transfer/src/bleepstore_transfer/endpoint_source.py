@@ -31,7 +31,7 @@ class EndpointSource(Source):
     at_once = AT_ONCE
 
     def __init__(self, endpoint: Endpoint, place: BucketPrefix, into: str | None, report: Report) -> None:
-        """``into``: the name of the bucket in this store, if it is different."""
+        """Read from ``place``. ``into`` is the name of the bucket in this store, if it is different."""
         self._endpoint = endpoint
         self._place = place
         self._into = into
@@ -89,7 +89,7 @@ class EndpointSource(Source):
             more = {"ContinuationToken": page["NextContinuationToken"]}
 
     async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
-        """Raises ObjectFault also if the object changed after it was listed."""
+        """Begin to download an object. Raises ObjectFault, for example if it changed after it was listed."""
         client = self._endpoint.client
         at = self._address(item)
         pinned = {"IfMatch": f'"{item.etag}"'} if item.etag else {}

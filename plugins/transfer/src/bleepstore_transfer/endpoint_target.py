@@ -98,7 +98,7 @@ class EndpointTarget(Target):
         return State.SAME if younger and not digests else State.OTHER
 
     async def put(self, bucket: BucketRecord, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
-        """The server compares the bytes with their digests. Raises Failed."""
+        """Upload an object. The server compares the bytes with their digests. Raises Failed."""
         at = self._at(bucket, row)
         part = max(PART, -(-row.size // PARTS))
         _EXPIRES.set(row.properties.attributes.headers.get("expires"))

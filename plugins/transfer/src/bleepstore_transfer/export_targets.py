@@ -26,7 +26,7 @@ class Target(ABC):
 
     @abstractmethod
     async def start(self, report: Report, *, dry_run: bool) -> None:
-        """Raises CommandFailed."""
+        """Prepare the target for an export. Raises CommandFailed."""
 
     @abstractmethod
     async def stop(self) -> None:

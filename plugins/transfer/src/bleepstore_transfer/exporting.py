@@ -181,7 +181,10 @@ async def _report_hidden(
 
 
 async def _report_unscanned(options: Namespace, services: Services, report: Report) -> None:
-    """The export follows the rows, and a served folder can have files that no scan has seen yet."""
+    """Report the files that the export has missed.
+
+    The export follows the rows, and a served folder can have files that no scan has seen yet.
+    """
     gateway = gateway_of(services)
     assert gateway is not None
     text = "not exported, as no scan has seen this state: run `bleepstore rescan --fix`, and export again"

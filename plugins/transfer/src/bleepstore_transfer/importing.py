@@ -68,7 +68,10 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def _arrange(options: Namespace) -> None:
-    """With a configured store, a single argument is the SOURCE, unless it is or can become a store."""
+    """Decide whether a single argument is the store or the source.
+
+    With a configured store, a single argument is the SOURCE, unless it is or can become a store.
+    """
     word: str | None = options.directory
     if word is None or options.source is not None:
         return
@@ -116,7 +119,7 @@ def run(options: Namespace) -> int:
 
 
 def _check(options: Namespace) -> None:
-    """Raises CommandFailed."""
+    """Check that the options fit together. Raises CommandFailed."""
     if options.claim and options.dry_run:
         raise CommandFailed("--claim and --dry-run cannot be used together")
     if options.replica and options.overwrite:
@@ -134,7 +137,7 @@ def _check(options: Namespace) -> None:
 
 
 def _check_tree_source(options: Namespace) -> None:
-    """Raises CommandFailed."""
+    """Check that SOURCE can be imported as a plain directory. Raises CommandFailed."""
     if options.settings_too:
         raise CommandFailed(NO_SETTINGS)
     root = Path(options.source)

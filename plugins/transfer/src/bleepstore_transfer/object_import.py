@@ -43,7 +43,10 @@ from bleepstore_transfer.verifying import VerificationFailed, fault_of, verify_s
 
 
 class ItemBody(ServerBody):
-    """Raises VerificationFailed after the last byte if size or digests of the item do not match."""
+    """The bytes of an item, verified while they are read.
+
+    Raises VerificationFailed after the last byte if size or digests of the item do not match.
+    """
 
     def __init__(
         self, item: Item, opened: Opened, pieces: AsyncGenerator[bytes, None], progress: Progress
@@ -161,7 +164,7 @@ class Importer:
             self._add_finding("refused", item, refused.reason.value)
 
     def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
-        """Only replicas keep the lock that they have at the source."""
+        """The lock for an imported object. Only replicas keep the lock that they have at the source."""
         return None
 
     def _condition(self, bucket: BucketRecord, replica: Replica | None) -> Condition:

@@ -43,7 +43,7 @@ POSTPONED = (
 
 
 def check_store(services: Services) -> None:
-    """Raises CommandFailed if the store cannot have replicas."""
+    """Check that the store can have replicas. Raises CommandFailed."""
     if not services.objects.keeps_versions:
         raise CommandFailed("--replica needs versioning, which a gateway does not have: import without it")
     if services.metadata.replication is None:
@@ -53,7 +53,10 @@ def check_store(services: Services) -> None:
 async def import_replicas(
     options: Namespace, place: BucketPrefix, services: Services, report: Report
 ) -> None:
-    """Raises CommandFailed, and the errors of :meth:`Importer.import_item`."""
+    """Import the versions of another server as replicas.
+
+    Raises CommandFailed, and the errors of :meth:`Importer.import_item`.
+    """
     source = VersionSource(Endpoint(options), place, options.into, report)
     importer = ReplicaImporter(services, source, report, options)
     names = [name async for name in source.buckets(options.bucket)]
@@ -145,7 +148,10 @@ class ReplicaImporter(Importer):
                 await self._verify_version(bucket, item, existing)
 
     async def _plan(self, bucket: BucketRecord | None, items: Sequence[Item]) -> list[Step] | None:
-        """``None``: an item may be a copy from this server that the ledger does not have yet."""
+        """Plan the steps for the versions of a key.
+
+        Returns ``None`` if an item may be a copy from this server that the ledger does not have yet.
+        """
         history = await self._history(bucket, items[0].key)
         steps = replica_plan.plan(items, history, {})
         if not any(step.kind == NEW for step in steps):

@@ -41,7 +41,10 @@ class Step(NamedTuple):
 
 
 def plan(items: Sequence[Item], history: KeyHistory, originals: Mapping[Item, str | None]) -> list[Step]:
-    """``items``: all versions of a key, the oldest first. ``originals``: the ids in their metadata."""
+    """Decide the step for each version of a key.
+
+    ``items`` has all its versions, the oldest first. ``originals`` has the ids in their metadata.
+    """
     steps = []
     oldest_above = None
     for step in reversed(list(_compare(items, history, originals))):

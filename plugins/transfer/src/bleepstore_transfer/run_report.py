@@ -17,7 +17,10 @@ class ObjectFault(Exception):
     """One object cannot be read or written. Others may still work. The message has the reason."""
 
     def __init__(self, text: str, *, answered: bool = True) -> None:
-        """``answered``: whether the other side reported the error. If not, it may be down for all objects."""
+        """Describe a failure.
+
+        ``answered`` says whether the other side reported it. If not, that side may be down for all objects.
+        """
         super().__init__(text)
         self.answered = answered
 

@@ -84,7 +84,7 @@ def parse_url(text: str) -> BucketPrefix:
 
 class Endpoint:
     def __init__(self, options: Namespace) -> None:
-        """Raises CommandFailed."""
+        """Create the boto3 client. Raises CommandFailed."""
         if importlib.util.find_spec("boto3") is None:
             from bleepstore.optional.install_command import library_command
 

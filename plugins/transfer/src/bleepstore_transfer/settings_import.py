@@ -51,7 +51,7 @@ UNPROTECTED = (
 
 class SettingsImport:
     def __init__(self, options: Namespace, services: Services | None, report: Report) -> None:
-        """``services``: ``None`` for a dry run without a store."""
+        # A dry run without a store has no services.
         self._options = options
         self._services = services
         self._report = report
@@ -61,7 +61,10 @@ class SettingsImport:
         self._later: list[tuple[str, Setting, Translation]] = []
 
     async def begin(self, buckets: Mapping[str, str]) -> None:
-        """Call it before the objects are imported. ``buckets``: the names here, by those at the source."""
+        """Read the settings, and set those that must precede the objects.
+
+        Call this before the objects are imported. ``buckets`` maps the names at the source to the names here.
+        """
 
         async def names() -> AsyncIterator[str]:
             for name in buckets:
@@ -157,7 +160,7 @@ class StoreSettings:
     """Reads and sets the settings of the buckets of the open store."""
 
     def __init__(self, services: Services | None, report: Report) -> None:
-        """``services``: ``None`` for a dry run without a store."""
+        # A dry run without a store has no services.
         self._report = report
         self._services = services
         self._client = None if services is None else _own_client(services)
@@ -196,7 +199,7 @@ class StoreSettings:
             report_differences(self._report, bucket, setting, translation)
 
     async def put(self, bucket: str, setting: Setting, document: bytes) -> bool:
-        """Returns whether the store accepted it. If not, that is reported."""
+        """Put a setting. Returns whether the store accepted it. If not, that is reported."""
         assert self._client is not None
         try:
             await self._client.document("PUT", f"/{bucket}", {setting.query: ""}, document)

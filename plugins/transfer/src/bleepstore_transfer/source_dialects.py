@@ -64,7 +64,10 @@ class Translator:
 
 
 def report_differences(report: Report, bucket: str, setting: Setting, translation: Translation) -> None:
-    """Call it if the bucket gets the translation, or if that has no document."""
+    """Report how a translated setting differs from its source.
+
+    Call this if the bucket gets the translation, or if the translation has no document.
+    """
     if translation.document is not None:
         for difference in translation.differences:
             report.add_finding("adapted", bucket, "", f"{setting.name}: {difference}")

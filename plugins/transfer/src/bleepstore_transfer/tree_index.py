@@ -124,7 +124,7 @@ class IndexWriter:
         self._unwritten = 0
 
     def __enter__(self) -> IndexWriter:
-        """Read the existing index. Raises CommandFailed, and OSError also if another export uses it."""
+        """Read the existing index. Raises CommandFailed, and OSError, as when another export uses it."""
         whole = True
         if os.path.lexists(self._path) and not stat.S_ISREG(self._path.lstat().st_mode):
             raise CommandFailed(f"{self._path}: is not a regular file: remove it")

@@ -46,7 +46,10 @@ class TreeSource(Source):
     at_once = 128
 
     def __init__(self, root: Path, into: str | None, report: Report) -> None:
-        """``into``: import the whole directory into this bucket. Raises CommandFailed."""
+        """Read from ``root``.
+
+        With ``into``, the whole directory becomes that bucket. Raises CommandFailed.
+        """
         self._root = root
         self._into = into
         self._report = report

@@ -42,7 +42,7 @@ class VersionSource(EndpointSource):
         return next((value for name, value in metadata.items() if name.lower() == SOURCE_VERSION), None)
 
     async def _describe(self, item: Item, at: dict[str, str], answer: dict[str, Any]) -> Opened:
-        """The id of an original is omitted, because the import makes a new version of it."""
+        # The id of an original is omitted, because the import makes a new version of it.
         opened = await super()._describe(item, at, answer)
         metadata = {name: text for name, text in opened.attributes.metadata.items() if name != SOURCE_VERSION}
         return replace(opened, attributes=replace(opened.attributes, metadata=metadata))
@@ -95,7 +95,10 @@ class VersionSource(EndpointSource):
 
 
 def _add_order(http_response: Any, parsed: dict[str, Any], **_: object) -> None:
-    """boto3 returns versions and delete markers in two lists, which loses their order."""
+    """Add the order of the entries to a parsed listing.
+
+    boto3 returns versions and delete markers in two lists, which loses their order.
+    """
     parsed[_ORDER] = [name == b"DeleteMarker" for name in _ELEMENT.findall(http_response.content)]
 
 

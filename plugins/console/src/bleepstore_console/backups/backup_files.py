@@ -61,7 +61,11 @@ async def search(visitor: Visitor) -> Response:
 
 
 async def copy(visitor: Visitor) -> Response:
-    """``existing``: ``replace`` or ``keep`` after the question, and ``ask`` for the question of a folder."""
+    """Copy a file or folder from a backup, or first ask whether to replace the existing one.
+
+    The field ``existing`` is ``replace`` or ``keep`` after the question, and ``ask`` to get the question for
+    a folder.
+    """
     form = await visitor.form()
     bucket = form.get("bucket", "")
     key = form.get("key", "")
@@ -72,7 +76,9 @@ async def copy(visitor: Visitor) -> Response:
     new_key = None if is_folder or number is None else f"{stem} (backup {number}){extension}"
     is_answered = existing == "replace" or (existing == "keep" and new_key is not None)
     if not is_answered and (existing == "ask" or (not is_folder and await _exists(visitor, bucket, key))):
-        await visitor.client.admin("GET", "backups", "files")  # the question needs the right of the answer
+        await visitor.client.admin(
+            "GET", "backups", "files"
+        )  # the question needs the permission of the answer
         values = {"name": bucket, "key": key, "number": number, "new_key": new_key, "is_folder": is_folder}
         return await visitor.page("backups/ask_before_replacing.html", 200, **values)
     content: dict[str, Any] = {
@@ -93,7 +99,10 @@ def _number(text: str) -> int | None:
 
 
 async def _exists(visitor: Visitor, bucket: str, key: str) -> bool:
-    """A listing also finds an object that needs a key of its own. The copy itself checks again."""
+    """Whether a listing shows the key.
+
+    A listing also finds an object that needs a key of its own. The copy itself checks again.
+    """
     with suppress_error(400, 403, 404):
         page = await visitor.client.list_objects(bucket, prefix=key, limit=1)
         return any(entry.key == key for entry in page.objects)

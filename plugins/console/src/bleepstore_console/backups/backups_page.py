@@ -58,7 +58,10 @@ async def start_backup(visitor: Visitor) -> Response:
 
 
 async def _list(visitor: Visitor, wait: int | None) -> dict[str, Any]:
-    """``access`` is ``allowed``, ``refused``, or ``missing`` if the server does not have the call."""
+    """The template values for the list of backups.
+
+    ``access`` is ``allowed``, ``refused``, or ``missing`` if the server does not have the call.
+    """
     values: dict[str, Any] = {"access": "refused", "url": None, "listing": None, "backups": ()}
     with suppress_error(403):
         reply: Json = {}
@@ -80,7 +83,10 @@ async def _run(visitor: Visitor) -> Json | None:
 
 
 async def _may_start(visitor: Visitor) -> bool:
-    """The server checks the right before the parameters, and the call has none."""
+    """Whether the visitor may start a backup.
+
+    The probe starts none, because it has an unknown parameter. The server checks the permission first.
+    """
     with suppress_error(403, 404):
         with suppress_error("InvalidArgument"):
             await visitor.client.admin("POST", "backups", "run", unknown="1")
@@ -89,7 +95,7 @@ async def _may_start(visitor: Visitor) -> bool:
 
 
 def _alerts(status: Json) -> Json | None:
-    """``None`` for an earlier release."""
+    """The state of the alerts for the template, or ``None`` if the server has an earlier release."""
     if (alerts := status.get("alerts")) is None:
         return None
     has_heartbeat_fault = any(problem["kind"] == "heartbeat-failing" for problem in status["problems"])

@@ -29,7 +29,10 @@ LEFT_OUT = not_on_windows("thumbnails or formatted Markdown")
 
 
 class ConverterPool:
-    """``module`` runs in each process. ``purpose`` is for messages: ``make thumbnails``."""
+    """A pool of child processes that convert content.
+
+    Each process runs ``module``. ``purpose`` appears in messages, for example ``make thumbnails``.
+    """
 
     def __init__(self, module: str, purpose: str) -> None:
         self._module = module

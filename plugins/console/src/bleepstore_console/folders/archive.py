@@ -68,7 +68,7 @@ class Archive:
     """An archive of objects of one bucket."""
 
     def __init__(self, client: Client, bucket: str, prefix: str, memory: Memory) -> None:
-        """``prefix``: left out of the names in the archive. ``memory``: for its directory."""
+        """Begin an archive whose names omit ``prefix``. Its directory counts against ``memory``."""
         self._client = client
         self._bucket = bucket
         self._prefix = prefix

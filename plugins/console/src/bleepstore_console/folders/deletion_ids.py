@@ -18,6 +18,6 @@ def new_deletion() -> dict[str, str]:
 
 
 def deletion_id_of(marker: Object) -> str:
-    """Empty if the marker is not of a deletion in the console."""
+    """The id of the console's deletion that made a delete marker, or ``""`` for any other marker."""
     digits = (marker.version or "")[-DIGITS:]
     return digits if digits.startswith(PREFIX) else ""

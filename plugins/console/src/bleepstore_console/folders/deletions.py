@@ -36,7 +36,10 @@ class Deletion(NamedTuple):
 
 
 async def versioning(client: Client, bucket: str, prefix: str) -> str:
-    """``Enabled``, ``Suspended``, ``UNKNOWN`` if the visitor may not know, or empty without versions."""
+    """The versioning state of a bucket.
+
+    It is ``Enabled``, ``Suspended``, ``UNKNOWN`` if the visitor may not know, or empty without versions.
+    """
     try:
         root = await client.document("GET", f"/{bucket}", {"versioning": ""})
     except ClientError as error:
@@ -47,7 +50,7 @@ async def versioning(client: Client, bucket: str, prefix: str) -> str:
 
 
 async def _versioning_of_folder(client: Client, bucket: str, prefix: str) -> str:
-    """BleepStore names the state to a user who may delete objects in the folder."""
+    """The versioning state, which BleepStore reveals to a user who may delete objects in the folder."""
     try:
         return (await permissions_reply(client, bucket, prefix)).get("versioning", UNKNOWN) or ""
     except ClientError:
@@ -73,7 +76,10 @@ def deletion_path(state: str) -> str:
 
 
 async def remember_deletion(visitor: Visitor, bucket: str, keys: Sequence[str]) -> str | None:
-    """Returns the id for an undo, or ``None`` if the visitor cannot bring the objects back."""
+    """Remember deleted keys in the session.
+
+    Returns the id for an undo, or ``None`` if the visitor cannot bring the objects back.
+    """
     if not keys or not await _can_restore(visitor.client, bucket, keys[0]):
         return None
     if len(keys) > MAX_SMALL_DELETION:

@@ -15,6 +15,6 @@ def is_parent(prefix: str, entries: Iterable[str]) -> bool:
 
 async def keep_folder(client: Client, bucket: str, prefix: str) -> None:
     """Write the marker of a folder if it has no objects."""
-    with suppress(ClientError):  # the visitor's action has succeeded, also without the right to write
+    with suppress(ClientError):  # the visitor's action has succeeded, also without the permission to write
         if not (await client.list_objects(bucket, prefix=prefix, limit=1)).objects:
             await client.put_object(bucket, prefix, b"", headers={"if-none-match": "*"})

@@ -39,7 +39,10 @@ class LocalNames:
     """Chooses a path for each key. No two are equal, also on disks that ignore upper and lower case."""
 
     def __init__(self, reserve: Callable[[int], None] = lambda _: None) -> None:
-        """``reserve`` is called with the bytes that each new path needs in memory."""
+        """Begin with no path taken.
+
+        ``reserve`` is called with the bytes that each new path needs in memory.
+        """
         self._reserve = reserve
         self._folders: dict[str, str] = {}
         """The path of each folder, by its prefix. Both end with a slash."""
@@ -77,5 +80,5 @@ class LocalNames:
 
 
 def _compared(path: str) -> str:
-    """Two paths are the same on some disks if these texts are equal."""
+    """A form of the path that is equal for all paths that some disks treat as the same."""
     return normalize("NFC", path).casefold()

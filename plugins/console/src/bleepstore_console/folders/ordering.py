@@ -48,7 +48,10 @@ class Order(NamedTuple):
         return {"sort": self.column, "order": "desc" if self.is_descending else ""}
 
     def after_click(self, column: str) -> Order:
-        """A first click shows names from A to Z, and the largest or newest objects. A second reverses it."""
+        """The order after a click on a column.
+
+        A first click shows names from A to Z, and the largest or newest objects. A second reverses it.
+        """
         return Order(column, not self.is_descending if column == self.column else column != "name")
 
 
@@ -134,7 +137,10 @@ async def without_system_files(entries: Sequence[Entry], prefix: str) -> list[En
 
 
 async def _sorted(entries: Sequence[Entry], name_start: int, order: Order) -> list[Entry]:
-    """Folders come first. They have neither size nor time, so they are always sorted by name."""
+    """Sort the entries.
+
+    Folders come first. They have neither size nor time, so they are always sorted by name.
+    """
     names = {entry.key: natural(entry.key[name_start:]) async for entry in in_turns(entries)}
     is_reversed = order == Order("name", is_descending=True)
     by_name = sorted(entries, key=lambda entry: names[entry.key])[:: -1 if is_reversed else 1]

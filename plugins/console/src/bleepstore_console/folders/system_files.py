@@ -28,7 +28,10 @@ def is_system_file(path: str) -> bool:
 
 
 async def hides_system_files(visitor: Visitor) -> bool | None:
-    """``None`` if the store has no such files. The session keeps the choice that a URL has."""
+    """Whether listings hide system files, or ``None`` if the store has no such files.
+
+    If the URL has a choice, the session keeps it.
+    """
     if not await visitor.server.serves_folder(visitor.client):
         return None
     if visitor.query.get("system") in ("show", "hide"):

@@ -84,7 +84,7 @@ async def deleted_among(
 
 
 async def restore(client: Client, bucket: str, deleted: Sequence[Deleted]) -> list[FailedDeletion]:
-    """Returns a failure for each object that is still deleted."""
+    """Restore deleted objects. Returns a failure for each object that is still deleted."""
     return await _remove(client, bucket, [marker for each in deleted for marker in each.markers])
 
 

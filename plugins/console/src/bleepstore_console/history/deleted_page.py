@@ -84,7 +84,10 @@ async def _search(client: Client, bucket: str, prefix: str, after: str) -> Rows:
 
 
 def _selection(form: FormData) -> DeletedSelection:
-    """The button of a row counts instead of the boxes. ``all`` is the whole folder of the page."""
+    """Read the selection from a form.
+
+    The button of a row counts instead of the boxes. ``all`` is the whole folder of the page.
+    """
     if "all" in form:
         return DeletedSelection([str(form.get("prefix", ""))], [])
     folder, key = (
@@ -109,7 +112,7 @@ async def restore(visitor: Visitor) -> Response:
 
 
 async def _restore(visitor: Visitor, selection: DeletedSelection, *, only_last: bool) -> None:
-    """``only_last`` restores only the objects of the last deletion in each folder."""
+    """Restore the selected objects, or with ``only_last`` only those of each folder's last deletion."""
     client = visitor.client
     bucket = visitor.bucket
     earlier = 0

@@ -56,7 +56,7 @@ class LastDeletion(NamedTuple):
 
 
 async def last_deletion(client: Client, bucket: str, folder: str) -> LastDeletion:
-    """Reads all versions in the folder. Raises ClientError."""
+    """Find the last deletion in a folder, by reading all its versions. Raises ClientError."""
     newest: list[Marker] = []
     async for batch in deleted_among(client, bucket, [folder], []):
         for each in batch:

@@ -117,7 +117,10 @@ ACTIONS = {
 
 
 def effect_of(operation: JobOperation | None, *, keeps_versions: bool) -> Effect:
-    """``keeps_versions``: whether a deleted object is known to remain as an older version."""
+    """Describe what an operation does to its objects.
+
+    ``keeps_versions`` says whether a deleted object is known to remain as an older version.
+    """
     operation = operation or JobOperation()
     if operation.s3_delete_object:
         note = 'You can restore them under "Deleted objects".' if keeps_versions else "This cannot be undone."

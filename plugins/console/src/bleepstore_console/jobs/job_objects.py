@@ -33,7 +33,7 @@ class JobObjects:
 
     @classmethod
     def of(cls, bucket: str, form: FormData) -> JobObjects:
-        """Raises ClientError if the form names no objects."""
+        """Read the selected objects from a form. Raises ClientError if it names none."""
         if "all_results" in form:
             query = parse_qsl(str(form.get("search", "")), keep_blank_values=True)
             return cls.of_search(bucket, dict(query))
@@ -70,12 +70,18 @@ class JobObjects:
 
     @property
     def is_listed_by_server(self) -> bool:
-        """XML does not keep control characters, so the console lists folders with such names."""
+        """Whether the server lists the objects of the job.
+
+        XML does not keep control characters, so the console lists folders with such names.
+        """
         fits = len(self.folders) <= MAX_PREFIXES and all(map(str.isprintable, self.folders))
         return fits and not self.keys and self.search is None
 
     async def within_permissions(self, visitor: Visitor) -> JobObjects:
-        """A person who may not list the whole bucket searches in the same folder as the page of results."""
+        """Limit a search to the objects that the visitor may list.
+
+        A person who may not list the whole bucket searches in the same folder as the page of results.
+        """
         if self.search is None:
             return self
         search, _, _ = await parts(visitor, self.search, 0)

@@ -24,7 +24,7 @@ _ID = re.compile(r"[\w-]{1,64}", re.ASCII)
 
 
 def job_calls(visitor: Visitor) -> JobCalls:
-    """Raises ClientError if the server has no jobs."""
+    """The visitor's client for jobs. Raises ClientError if the server has no jobs."""
     if not visitor.server.has_feature("jobs"):
         raise ClientError(404, "NotFound", "This server does not run jobs.")
     return JobCalls(visitor.client)
@@ -81,7 +81,10 @@ async def show(visitor: Visitor) -> Response:
 
 
 async def _keeps_versions(visitor: Visitor, job: JobDescriptor, bucket: str | None) -> bool:
-    """A manifest in a bucket can name versions and several buckets, so nothing is promised for it."""
+    """Whether the objects that the job deletes are known to remain as older versions.
+
+    A manifest in a bucket can name versions and several buckets, so nothing is promised for it.
+    """
     spec = job.manifest.spec if job.manifest else None
     if (
         not bucket

@@ -55,7 +55,7 @@ async def _form_page(
 ) -> Response:
     await job_calls(visitor).check_may_create()
     allowed = await allowed_actions(visitor.client, objects.bucket, objects.prefix)
-    if objects.keys or objects.folders:  # a policy can give more rights for these than for their folder
+    if objects.keys or objects.folders:  # a policy can give more permissions for these than for their folder
         allowed |= await allowed_actions(visitor.client, objects.bucket, (*objects.folders, *objects.keys)[0])
     has_lock = True  # if the visitor may not read the configuration
     try:
@@ -129,12 +129,12 @@ async def _create(visitor: Visitor, objects: JobObjects, form: Mapping[str, str]
 
 
 async def _check_destination(visitor: Visitor, form: Mapping[str, str]) -> None:
-    """Raises ValueError for a destination with which each task would fail."""
+    """Check the destination of a copy. Raises ValueError if each task would fail with it."""
     bucket, folder = bucket_and_folder_of(form["destination"])
     if bucket == visitor.bucket and not folder and not form.get("storage_class"):
         raise ValueError("the copies would be the objects themselves. Enter a folder or another bucket")
     try:
-        with suppress_error(403):  # a person may write to a bucket without the right to list it
+        with suppress_error(403):  # a person may write to a bucket without the permission to list it
             await visitor.client.document("HEAD", f"/{bucket}")
     except ClientError as error:
         if error.status != 404:

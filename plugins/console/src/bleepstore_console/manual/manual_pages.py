@@ -84,7 +84,7 @@ def rendered(name: str) -> ManualPage:
 
 
 def _add_anchors(tokens: Sequence[Token]) -> Sequence[str]:
-    """Returns the texts of the headings."""
+    """Give each heading an anchor, and return the texts of the headings."""
     titles = []
     used = Counter[str]()
     for index, token in enumerate(tokens):
@@ -97,7 +97,7 @@ def _add_anchors(tokens: Sequence[Token]) -> Sequence[str]:
 
 
 def _unlink_missing_files(tokens: Sequence[Token], folder: str) -> None:
-    """Links to other files of the repository, such as examples, become text."""
+    """Turn links to other files of the repository, such as examples, into text."""
     for token in tokens:
         if token.type == "link_open":
             path = str(token.attrs["href"]).partition("#")[0]

@@ -16,7 +16,10 @@ MAX_PAGES = 10
 
 
 async def show(visitor: Visitor) -> Response:
-    """``places``: what is in a folder, or the buckets. ``after``: the parameter for further places."""
+    """List possible destinations as JSON.
+
+    ``places`` has the subfolders of a folder, or the buckets. ``after`` is the parameter for further places.
+    """
     bucket = visitor.query.get("bucket", "")
     prefix = visitor.query.get("prefix", "")
     if not bucket:

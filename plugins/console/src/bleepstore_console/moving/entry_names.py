@@ -17,12 +17,12 @@ def parent_of(key: str) -> str:
 
 
 def name_of(key: str) -> str:
-    """The name of a folder keeps its slash."""
+    """The last part of a key. The name of a folder keeps its slash."""
     return key[len(parent_of(key)) :]
 
 
 def numbered(key: str, number: int) -> str:
-    """``cat (2).jpg``, ``logs (2).tar.gz``, ``photos (2)/``."""
+    """Add a number to the name in a key: ``cat (2).jpg``, ``logs (2).tar.gz``, ``photos (2)/``."""
     name = name_of(key)
     if name.endswith("/"):
         end = len(name) - 1

@@ -48,7 +48,7 @@ class Operation(ABC):
         self.is_refused = False
         """Whether the work ended before its first object, because a quota is too small."""
         self.warnings: list[str] = []
-        """Sentences about changed rights, while the visitor is asked whether to continue."""
+        """Sentences about changed permissions, while the visitor is asked whether to continue."""
         self.file_warnings: list[str] = []
         """Warnings about the files of a served folder, for the same question."""
         self._has_warned = False
@@ -75,7 +75,7 @@ class Operation(ABC):
 
     @abstractmethod
     async def _work(self, mover: Mover) -> bool:
-        """Returns False if the visitor must answer a question. Raises ClientError."""
+        """Do the work. Returns False if the visitor must answer a question. Raises ClientError."""
 
     @property
     def memory(self) -> int:
@@ -108,7 +108,7 @@ class Operation(ABC):
                 self.end()
 
     def cancel(self) -> None:
-        """Objects that are being moved are finished first."""
+        """Cancel the remaining work. Objects that are being moved are finished first."""
         if self.state != "ended":
             self.stopped = self.stopped or "The rest was cancelled."
             if self.state != "running":
@@ -119,7 +119,7 @@ class Operation(ABC):
         self.journal.compress()
 
     def _follow(self, quota: QuotaCheck) -> None:
-        """Refuse the work, or limit its concurrency to the room that the quotas have."""
+        """Refuse the work, or limit its concurrency to the free capacity of the quotas."""
         self._at_once = min(quota.at_once or AT_ONCE, AT_ONCE)
         if quota.refusal and not self.stopped:
             self.stopped = quota.refusal

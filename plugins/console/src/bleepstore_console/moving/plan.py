@@ -45,7 +45,7 @@ class Plan:
         self.memory = 0
 
     def add(self, old: str, new: str, *, is_folder: bool) -> None:
-        """Raises ClientError."""
+        """Add an object or folder with its new key. Raises ClientError."""
         entries = self.folders if is_folder else self.keys
         if old in entries:
             return
@@ -64,7 +64,10 @@ class Plan:
         return self.claims[target] > 1 or (self.is_in_bucket and target in self.keys)
 
     def is_in_selected_folder(self, target: str) -> bool:
-        """An object with such a target would be listed and moved again, or replace one that waits."""
+        """Whether a target key is inside one of the selected folders.
+
+        An object with such a target would be listed and moved again, or replace one that waits.
+        """
         ends = (at + 1 for at, character in enumerate(target) if character == "/")
         return self.is_in_bucket and any(target[:end] in self.folders for end in ends)
 
@@ -86,7 +89,7 @@ class Plan:
 
 
 async def read_plan(client: Client, bucket: str, form: FormData) -> Plan:
-    """Raises ClientError if the form asks for something impossible."""
+    """Read the plan from a form. Raises ClientError if the form asks for something impossible."""
     action = str(form.get("action", ""))
     if action not in VERBS:
         raise invalid("The action must be rename, move or copy.")
@@ -111,7 +114,7 @@ async def read_plan(client: Client, bucket: str, form: FormData) -> Plan:
 
 
 def _destination(path: str) -> Location:
-    """``path``: a bucket, or a bucket and a folder."""
+    """Parse a destination, which is a bucket, or a bucket and a folder."""
     bucket, _, prefix = path.removeprefix("s3://").partition("/")
     if not bucket:
         raise invalid("Enter the destination as bucket/folder/.")

@@ -81,7 +81,10 @@ class Reversal(Operation):
         return True
 
     async def _remove_empty_folders(self, mover: Mover, folders: tuple[str, str]) -> None:
-        """A folder that has other objects keeps its empty folders, which may be older than the move."""
+        """Remove the empty folders that remain at the destination of the move.
+
+        A folder that has other objects keeps its empty folders, which may be older than the move.
+        """
         old, new = folders
         with suppress_error(403):
             if not await folder_exists(mover.client, Location(self.target_bucket, new)):
@@ -120,7 +123,7 @@ class Reversal(Operation):
 
 
 async def _replaced_version(mover: Mover, current: Source, version: str) -> Source | None:
-    """``None`` if the bucket has not kept it."""
+    """The version that was replaced, or ``None`` if the bucket has not kept it."""
     if version != (current.object.version or "null"):
         with suppress_error(403, 404):
             return Source(current.bucket, await mover.client.head_object(*current.location, version), version)

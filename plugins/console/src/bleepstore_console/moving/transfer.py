@@ -1,8 +1,8 @@
 """Renames, moves or copies the objects of a plan.
 
 Objects whose new keys are taken wait until the others are done. Then the visitor is asked once about all.
-Before the first object, BleepStore is asked whether the quotas have room, whose rights would change, and what
-would happen to the files of a served folder.
+Before the first object, BleepStore is asked whether the quotas suffice, whose permissions would change, and
+what would happen to the files of a served folder.
 """
 
 from __future__ import annotations
@@ -40,7 +40,10 @@ MAX_COUNTED = 20_000
 
 class Transfer(Operation):
     def __init__(self, plan: Plan, open_folder: str = "") -> None:
-        """``open_folder`` is the folder on the visitor's page. It stays if all its entries are moved."""
+        """Prepare to carry out a plan.
+
+        ``open_folder`` is the folder on the visitor's page. It stays if all its entries are moved.
+        """
         super().__init__(plan.action, plan.bucket, plan.destination.bucket)
         self.plan = plan
         self._open_folder = open_folder if is_parent(open_folder, [*plan.keys, *plan.folders]) else ""
@@ -142,13 +145,16 @@ class Transfer(Operation):
             self.left_behind.append(sentence)
 
     async def _may_begin(self, mover: Mover) -> bool:
-        """Returns False if the work is stopped, or if the visitor must answer a question first."""
+        """Run the checks that precede the first object.
+
+        Returns False if the work is stopped, or if the visitor must answer a question first.
+        """
         self.waiting = []
         if self.plan.folders or len(self.plan.keys) > 1:
             quota = await self._check_quota(mover, self.answer or "keep")
             if quota.refusal and quota.taken and not self.answer:
                 taken, quota = quota.taken, await self._check_quota(mover, "skip")
-                if not quota.refusal:  # the answer decides whether there is room
+                if not quota.refusal:  # the answer decides whether the quotas suffice
                     self.waiting = taken
                     return False
             self._follow(quota)
@@ -173,7 +179,7 @@ class Transfer(Operation):
     async def _check_quota(self, mover: Mover, existing: str) -> QuotaCheck:
         bucket, prefix = self.plan.destination
         if self._only and self.plan.folders:
-            prefix = self._only[1]  # the visitor may have no rights in its parent
+            prefix = self._only[1]  # the visitor may have no permissions in its parent
         is_copy = self.action == "copy"
         return await check_quota(
             mover.client,
@@ -221,7 +227,7 @@ class Transfer(Operation):
             self._replaced += 1
 
     async def _merge(self, mover: Mover, folder: Source, target: str) -> None:
-        """Both folders have an empty object that stands for them."""
+        """Merge the empty objects that stand for two folders."""
         if self.action != "copy":
             await mover.delete(folder.location, folder.object.etag)
             self.journal.add(Change("merged", folder.object.key, target))

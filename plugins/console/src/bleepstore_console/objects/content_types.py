@@ -58,7 +58,7 @@ def charset(content_type: str) -> str:
 
 
 def kind_of(content_type: str) -> str | None:
-    """``image``, ``video``, ``audio`` or ``pdf``."""
+    """The kind of a content type: ``image``, ``video``, ``audio``, ``pdf``, or ``None``."""
     name = essence(content_type)
     return next((kind for kind, types in KINDS.items() if name in types), None)
 

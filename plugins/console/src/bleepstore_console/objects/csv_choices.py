@@ -35,7 +35,7 @@ DELIMITERS = {",": "Comma", ";": "Semicolon", "\t": "Tab", "|": "Bar", " ": "Spa
 
 @dataclass(frozen=True)
 class CsvChoices:
-    """``None`` stands for a value that is detected."""
+    """The visitor's choices for reading CSV. ``None`` stands for a value that is detected."""
 
     encoding: str | None = None
     delimiter: str | None = None
@@ -43,7 +43,10 @@ class CsvChoices:
 
     @classmethod
     def of(cls, query: Mapping[str, str]) -> CsvChoices:
-        """Values that the form cannot send are ignored; the form then shows the detected value."""
+        """Read the choices from a query.
+
+        Values that the form cannot send are ignored; the form then shows the detected value.
+        """
         encoding, delimiter, skip = (query.get(name, "") for name in FIELDS)
         return cls(
             encoding if is_text_encoding(encoding) and encoding.replace("-", "").isalnum() else None,
@@ -54,7 +57,7 @@ class CsvChoices:
     async def format_of(
         self, key: str, content_type: str, start: bytes, kind: str | None = None
     ) -> ObjectFormat | None:
-        """Runs in a thread, because odd content takes tens of milliseconds."""
+        """Detect the format of an object, in a thread because odd content takes tens of milliseconds."""
         return await asyncio.to_thread(
             detect_format,
             key,

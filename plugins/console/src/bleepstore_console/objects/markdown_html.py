@@ -37,12 +37,15 @@ _FRONT_MATTER = re.compile(r"---[ \t]*\n([\w-]+:.*?\n)---[ \t]*\n", re.DOTALL)
 
 class _Parser(MarkdownIt):
     def validateLink(self, url: str) -> bool:
-        """A link with another scheme, such as ``javascript:`` or ``data:``, stays text."""
+        """Whether a URL may become a link.
+
+        A link with another scheme, such as ``javascript:`` or ``data:``, stays text.
+        """
         return bool(_EXTERNAL.match(url)) or not _SCHEME.match(url)
 
 
 class Document:
-    """``view``: parameters that links to other objects keep."""
+    """Renders a Markdown object as HTML. Links to other objects keep the parameters in ``view``."""
 
     def __init__(self, bucket: str, key: str, view: dict[str, str]) -> None:
         self._path = f"/buckets/{quote(bucket, safe='')}"
@@ -148,7 +151,7 @@ def _mark_task(item: Token, token: Token) -> None:
 
 
 def convert(request: bytes) -> bytes:
-    """``request``: JSON with the text, and then the arguments of :class:`Document`."""
+    """Render Markdown as HTML. The request is JSON: the text, then the arguments of :class:`Document`."""
     text, *arguments = json.loads(request)
     return Document(*arguments).html(text).encode(errors="replace")
 

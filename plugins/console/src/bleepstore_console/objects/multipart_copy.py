@@ -40,7 +40,7 @@ class Source(NamedTuple):
     bucket: str
     object: Object
     version: str | None = None
-    """The id is set only if the version is not the latest, because it needs further rights."""
+    """The id is set only if the version is not the latest, because it needs further permissions."""
 
     @property
     def location(self) -> Location:
@@ -66,7 +66,8 @@ async def copy_in_parts(
 ) -> None:
     """Copy an object with its metadata and tags. ``headers``: as for CopyObject, without the source.
 
-    Raises ClientError, also if the person may not read the tags. The parts of a failed copy are removed.
+    The parts of a failed copy are removed. Raises ClientError, for example if the person may not read the
+    tags.
     ``before_part`` can raise an error to stop the copy.
     """
     condition = {name: text for name, text in headers.items() if name in TARGET_CONDITIONS}

@@ -58,14 +58,17 @@ def changed() -> ClientError:
 
 
 def check_length(key: str) -> None:
-    """Raises ClientError if no object can have this key."""
+    """Check that a key is short enough for an object. Raises ClientError."""
     if len(key.encode()) > MAX_KEY:
         message = f"The new name with its folders would have more than {MAX_KEY:,} bytes."
         raise ClientError(400, "KeyTooLongError", message)
 
 
 class Mover:
-    """All methods raise ClientError. ``before_part`` can raise one to stop the copy of a large object."""
+    """Moves and copies single objects.
+
+    All methods raise ClientError. ``before_part`` can raise one to stop the copy of a large object.
+    """
 
     def __init__(
         self, client: Client, *, is_bleepstore: bool, before_part: Callable[[], None] = lambda: None
@@ -105,7 +108,7 @@ class Mover:
         if not replace:
             await self._check_free(target)
         headers = Properties(source.object).for_copy()
-        # A user can move an object to another bucket without the right to read ACLs.
+        # A user can move an object to another bucket without the permission to read ACLs.
         with suppress_error(*(() if source.bucket == target.bucket else (403,))):
             headers |= await acl_headers(self.client, *source.location)
         written = await self._write(source, target, headers if replace else headers | ONLY_NEW)
@@ -155,7 +158,10 @@ class Mover:
             raise changed()
 
     async def _check_distinct(self, source: Location, target: Location) -> None:
-        """With MinIO's rules, ``/a`` is ``a``. A move would copy the object onto itself and delete it."""
+        """Refuse a target that the server reads as the key of the source.
+
+        With MinIO's rules, ``/a`` is ``a``. A move would copy the object onto itself and delete it.
+        """
         if Location(target.bucket, target.key.lstrip("/")) == source and await self.existing(target):
             listed = (await self.client.list_objects(*target, limit=1)).objects
             if not listed or listed[0].key != target.key:
@@ -175,7 +181,7 @@ class Mover:
         return True
 
     async def _rename(self, source: Source, target: Location, condition: Mapping[str, str]) -> bool:
-        """Returns False if the object must be copied."""
+        """Try to rename an object. Returns False if the object must be copied."""
         is_locked = any(name.startswith(LOCK) for name in source.object.headers)  # a rename drops the lock
         if not self._can_rename or source.bucket != target.bucket or is_locked:
             return False
@@ -186,7 +192,7 @@ class Mover:
             if error.status == 412:
                 await self._check_etag(source.location, source.object.etag)
                 raise NameTaken(target) from error
-            # A copy can need fewer rights.
+            # A copy can need fewer permissions.
             if error.code not in ("NotImplemented", "AccessDenied") or await self._renames_files():
                 raise
             if error.code == "NotImplemented":

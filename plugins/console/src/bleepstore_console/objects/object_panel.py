@@ -1,4 +1,4 @@
-"""The panel of one object, at the right of its folder. With ``full=1`` its preview fills the window."""
+"""The panel of one object, at the permission of its folder. With ``full=1`` its preview fills the window."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ class Properties:
 
     @property
     def encryption(self) -> str:
-        """Empty if the object is not encrypted."""
+        """The kind of encryption and its KMS key, or ``""`` if the object is not encrypted."""
         algorithm = self._headers.get(ENCRYPTION, "")
         key = self._headers.get(KMS_KEY)
         return {"AES256": "SSE-S3", "aws:kms": "SSE-KMS"}.get(algorithm, algorithm) + (
@@ -83,7 +83,7 @@ class Properties:
 
     @property
     def lock_mode(self) -> str:
-        """``GOVERNANCE``, ``COMPLIANCE`` or nothing."""
+        """The retention mode: ``GOVERNANCE``, ``COMPLIANCE`` or ``""``."""
         return self._headers.get(LOCK_MODE, "")
 
     def metadata_headers(self) -> dict[str, str]:

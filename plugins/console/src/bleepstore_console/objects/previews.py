@@ -137,7 +137,7 @@ def _note(declared: str, content: str) -> str:
 
 
 def _csv_preview(start: bytes, source: ObjectFormat, note: str, *, is_cut: bool) -> Preview | None:
-    """``None`` if the content is not text."""
+    """The preview of CSV, or ``None`` if the content is not text."""
     text = start.decode(source.encoding, "replace").removeprefix("\ufeff")
     if source.compression != "none" or not _BINARY.isdisjoint(text.rstrip("\x1a").encode(errors="replace")):
         return None

@@ -33,7 +33,10 @@ CELL_MEMORY = 16
 
 
 class _Download(StreamingResponse):
-    """If the query fails later, the reply stays incomplete, and the browser reports a failed download."""
+    """Streams the result of a query.
+
+    If the query fails later, the reply stays incomplete, and the browser reports a failed download.
+    """
 
     def __init__(self, first: bytes, rest: AsyncGenerator[bytes, None], name: str, media_type: str) -> None:
         super().__init__(self._pieces(first), 200, {"content-disposition": attachment(name)}, media_type)
@@ -53,7 +56,7 @@ class _Download(StreamingResponse):
 
 
 async def download(visitor: Visitor) -> Response:
-    """An error before the first rows gets a page."""
+    """Send the result of a query as a file. An error before the first rows gets a page."""
     client = visitor.client
     bucket = visitor.bucket
     query = visitor.query

@@ -41,7 +41,7 @@ async def share(visitor: Visitor) -> Response:
 
 
 async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:
-    """When the visitor's key expires, or the end of ``seconds`` if that is earlier. ``None``: unknown.
+    """The expiry of the visitor's key, at most ``seconds`` from now, or ``None`` if it is unknown.
 
     Few keys may call ListAccessKeys. A session of STS needs no permission, is not stored, and ends with
     its key.

@@ -60,7 +60,10 @@ def _public(place: str) -> Statements:
 
 
 def _only(condition: dict[str, Any], **more: Any) -> Callable[[str], Statements]:
-    """Denies reading and writing of objects, so that the policy itself can still be changed."""
+    """An example that denies reading and writing of objects under a condition.
+
+    It denies nothing else, so the policy itself can still be changed.
+    """
     actions = ["s3:GetObject*", "s3:PutObject*", "s3:DeleteObject*"]
     return lambda place: [{**_deny(actions, _objects(place), **more)[0], "Condition": condition}]
 

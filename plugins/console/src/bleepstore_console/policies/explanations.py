@@ -78,7 +78,7 @@ async def may_ask(visitor: Visitor) -> bool:
 async def explain(
     visitor: Visitor, account: AccountDetails | None, question: Question, draft: Draft | None = None
 ) -> Answer:
-    """Raises ClientError and ValueError."""
+    """Ask the server whether a request would be allowed, and why. Raises ClientError and ValueError."""
     who, action, resource = question
     if not who or not action:
         raise ValueError("enter a user and an action")

@@ -133,7 +133,7 @@ async def _save(visitor: Visitor, editor: Editor) -> Response:
 
 
 async def _check_unchanged(visitor: Visitor, editor: Editor) -> None:
-    """Raises ValueError if the change would overwrite a policy that the visitor has not seen."""
+    """Refuse to overwrite a policy that the visitor has not seen, or a configured one. Raises ValueError."""
     stored = await editor.named_place.read(visitor.client)
     if editor.is_configured or stored.is_configured:
         raise ValueError("this is in the configuration of the server, and is changed there")

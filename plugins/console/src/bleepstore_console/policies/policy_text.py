@@ -27,7 +27,7 @@ class Mistake(NamedTuple):
 
 
 def fingerprint(document: str) -> str:
-    """The editor keeps it, and notices if another person has changed the policy."""
+    """A digest by which the editor notices that another person has changed the policy."""
     return hashlib.sha256(document.encode()).hexdigest() if document else ""
 
 

@@ -91,7 +91,7 @@ class PolicyPlace(NamedTuple):
         return Stored()
 
     async def save(self, client: Client, document: str) -> PolicyPlace:
-        """Returns the place, which has the ARN if a managed policy was created."""
+        """Store the document. Returns the place, which has the ARN if a managed policy was created."""
         if self.kind == "bucket":
             await client.document("PUT", f"/{self.holder}", {"policy": ""}, document.encode())
         elif self.holder:
@@ -117,7 +117,10 @@ class PolicyPlace(NamedTuple):
         return await client.iam(f"{verb}{kind}Policy", **named, **parameters)
 
     async def _add_version(self, client: Client, document: str) -> None:
-        """A policy has five versions. The server checks the document first, so a mistake deletes none."""
+        """Add a default version, and delete the oldest one if the policy already has five.
+
+        The server checks the document first, so a mistake deletes no version.
+        """
         version = {"PolicyArn": self.arn, "PolicyDocument": document, "SetAsDefault": "true"}
         try:
             await client.iam("CreatePolicyVersion", **version)

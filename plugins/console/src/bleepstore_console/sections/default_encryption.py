@@ -51,7 +51,10 @@ class Encryption(NamedTuple):
 
     @property
     def is_key_unlisted(self) -> bool:
-        """The server accepts any name here, and refuses the uploads if the key does not exist."""
+        """Whether the KMS key is missing from the server's list.
+
+        The server accepts any name here, and refuses the uploads if the key does not exist.
+        """
         if self.keys is None or not self.kms_key or "*" in self.keys.kms_keys:
             return False
         return not any(f"/{self.kms_key}".endswith(f"/{name}") for name in self.keys.kms_keys)

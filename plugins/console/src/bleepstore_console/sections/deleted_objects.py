@@ -55,7 +55,7 @@ async def set_versioning(client: Client, bucket: str, status: str) -> None:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """The button that was pressed decides: ``keep``, ``off``, ``enable`` or ``suspend``."""
+    """Apply the button that was pressed: ``keep``, ``off``, ``enable`` or ``suspend``."""
     button = text(form, "do")
     if button == "keep":
         days = number(form, "days", "Days")

@@ -18,7 +18,10 @@ DELETION_TIMEOUT = 20.0
 
 
 async def delete(visitor: Visitor, form: FormData) -> None:
-    """Raises ClientError if the bucket still exists."""
+    """Delete the bucket, with its content if the form asks for that.
+
+    Raises ClientError if the bucket still exists.
+    """
     client = visitor.client
     bucket = visitor.bucket
     if text(form, "name") != bucket:
@@ -48,7 +51,7 @@ async def _delete_with_content(visitor: Visitor) -> None:
 
 
 async def count_snapshots(visitor: Visitor) -> int:
-    """The snapshots that prevent a deletion. The visitor does not need the right to list them."""
+    """The snapshots that prevent a deletion. The visitor does not need the permission to list them."""
     if visitor.server.is_bleepstore:
         with suppress_error(403, 404):
             return int((await permissions_reply(visitor.client, visitor.bucket, "")).get("snapshots", 0))

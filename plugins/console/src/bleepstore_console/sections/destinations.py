@@ -10,7 +10,10 @@ from bleepstore_console.sections.form_values import invalid, text
 
 
 async def bucket_names(client: Client) -> list[str] | None:
-    """``None`` if the visitor may not list the buckets. The form then has a field for a name."""
+    """The names of all buckets, or ``None`` if the visitor may not list them.
+
+    Without the list, the form has a field for a name.
+    """
     with suppress_error(403):
         return [bucket.name for bucket in await client.list_buckets()]
     return None

@@ -34,7 +34,7 @@ class Document(NamedTuple):
 
     query: str
     action: str = ""
-    """The right to change it. Without this right, the visitor sees no forms."""
+    """The permission to change it. Without this right, the visitor sees no forms."""
     is_json: bool = False
     is_removable: bool = True
     """Whether it has a Delete operation. Others are changed by another document."""
@@ -119,7 +119,7 @@ async def write_text(client: Client, bucket: str, document: Document, text: str)
 
 
 def xml_text(root: Element) -> str:
-    """A parser would read a literal carriage return as a line feed."""
+    # A parser would read a literal carriage return as a line feed.
     return ElementTree.tostring(root, encoding="unicode").replace("\r", "&#13;")
 
 

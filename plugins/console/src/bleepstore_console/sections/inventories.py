@@ -77,7 +77,7 @@ async def stored(client: Client, bucket: str) -> str:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """The button that was pressed decides: one of DONE, or ``run``."""
+    """Apply the button that was pressed: one of DONE, or ``run``."""
     button = text(form, "do")
     id = text(form, "id")
     element = next((one for one in await _elements(client, bucket) if one.findtext("Id") == id), None)
@@ -104,7 +104,7 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
 
 
 def _edit(element: Element, form: FormData) -> None:
-    """The encryption, the account and other fields than FIELDS stay."""
+    """Apply the form to a configuration. The encryption, the account and fields outside FIELDS stay."""
     before = _inventory(element)
     if (target := destination(form)) != before.target:
         child(element, f"{DESTINATION}/Bucket").text = f"arn:aws:s3:::{target}"

@@ -62,7 +62,7 @@ async def read(client: Client, bucket: str) -> list[ShownLifecycleRule]:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """The button that was pressed decides: ``add``, or ``enable``, ``disable`` and ``delete`` with an id."""
+    """Apply the button that was pressed: ``add``, or ``enable``, ``disable`` and ``delete`` with an id."""
     root = await read_element(client, bucket, LIFECYCLE)
     if root is None:
         root = Element("LifecycleConfiguration")

@@ -1,8 +1,8 @@
 """Who can read: one statement of the bucket policy lets everyone read the objects, but not list them.
 
-The policy can have other public statements, the ACL can give everyone rights as well, and a public access
-block can take the effect from both. The section names what it finds, and can remove the ACL's rights and the
-block.
+The policy can have other public statements, the ACL can give everyone permissions as well, and a public
+access block can take the effect from both. The section names what it finds, and can remove the ACL's
+permissions and the block.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Readers(NamedTuple):
     is_public: bool
     """Whether the policy lets everyone read all objects."""
     has_other_public_permissions: bool
-    """Whether other statements of the policy give everyone rights."""
+    """Whether other statements of the policy give everyone permissions."""
     acl_permissions: list[str]
     """What the ACL of the bucket lets everyone do, in words."""
     is_blocked: bool
@@ -123,7 +123,7 @@ def _statements(policy: str) -> list[dict[str, Any]]:
 
 
 def _free_sid(statements: list[dict[str, Any]]) -> str:
-    """Some servers refuse a policy that has one Sid twice."""
+    """An unused Sid. Some servers refuse a policy that has one Sid twice."""
     taken = {statement.get("Sid") for statement in statements}
     names = ("PublicRead", *(f"PublicRead{number}" for number in range(2, len(taken) + 3)))
     return next(name for name in names if name not in taken)

@@ -108,7 +108,7 @@ async def _without_versioning(client: Client, bucket: str, target: str, form: Fo
 
 
 async def _lacks_versioning(client: Client, bucket: str) -> bool:
-    """``False`` also if that is unknown. The server then checks it."""
+    """Whether versioning is known not to be enabled. If that is unknown, the server checks it."""
     root = await read_if_allowed(client, bucket, VERSIONING)
     return root is not None and root.findtext("Status") != "Enabled"
 

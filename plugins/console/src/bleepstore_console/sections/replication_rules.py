@@ -48,7 +48,10 @@ class ShownReplicationRule(NamedTuple):
 
 
 async def read(client: Client, bucket: str) -> list[ShownReplicationRule] | None:
-    """``None`` if the visitor may not read the rules, or the server lacks this call of the admin API."""
+    """Read the replication rules of a bucket.
+
+    Returns ``None`` if the visitor may not read them, or the server lacks this call of the admin API.
+    """
     try:
         reply = await client.admin("GET", "buckets", bucket, "replication")
     except ClientError:

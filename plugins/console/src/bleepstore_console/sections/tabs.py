@@ -49,11 +49,11 @@ class Section(NamedTuple):
 
     @property
     def right(self) -> str:
-        """The action without which the visitor sees no forms. Empty: the right to read suffices."""
+        """The action without which the visitor sees no forms. Empty: the permission to read suffices."""
         return self.document.action if self.document else getattr(self.module, "RIGHT", "")
 
     async def read(self, client: Client, bucket: str) -> Any:
-        """``state`` for the template."""
+        """Read the setting, which the template gets as ``state``."""
         return await self.module.read(client, bucket)
 
     async def change(self, client: Client, bucket: str, form: FormData) -> str:

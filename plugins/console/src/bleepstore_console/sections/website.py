@@ -75,7 +75,7 @@ async def links(client: Client, bucket: str, endpoint: str) -> list[Link]:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """The button decides: ``off``, ``public``, or one that sets the documents. Routing rules stay."""
+    """Apply the button: ``off``, ``public``, or one that sets the documents. Routing rules stay."""
     if text(form, "do") == "off":
         await write_text(client, bucket, WEBSITE, "")
         return "Turned the website off. The policy of the bucket is unchanged."

@@ -69,7 +69,7 @@ class History:
         self.unknown_width = round(100 - 100 * len(self.known_steps) / len(self._steps), 2)
 
     def charts(self) -> Sequence[Chart]:
-        """The first series of a chart is at the bottom of its bars."""
+        # The first series of a chart is at the bottom of its bars.
         errors = (
             Series("server_errors", "server errors (5xx)"),
             Series("client_errors", "client errors (4xx)"),
@@ -135,5 +135,5 @@ def _round_bytes(highest: int) -> int:
 
 
 def _label(value: int, write: Callable[[int], str]) -> str:
-    """Counts in the millions are shortened to fit next to the axis."""
+    """The label of a value. Counts in the millions are shortened to fit next to the axis."""
     return f"{value // 10**6:,} M" if value >= 10**6 and write is not format_bytes else write(value)

@@ -46,7 +46,10 @@ async def send_test(visitor: Visitor) -> Response:
 
 
 async def _may_test(visitor: Visitor) -> bool:
-    """The server checks the right before the name, and no target can have a name with a space."""
+    """Whether the visitor may test targets.
+
+    The server checks the permission before the name, and no target can have a name with a space.
+    """
     with suppress_error(403):
         with suppress_error("NoSuchTarget"):
             await visitor.client.admin("POST", "events", "targets", "no target", "test")
@@ -70,7 +73,10 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _without_html(answer: str) -> str:
-    """An answer ends with the beginning of the body. The body of an error page is only markup."""
+    """Cut an HTML page off a target's answer.
+
+    An answer ends with the beginning of the body. The body of an error page is only markup.
+    """
     return re.split(r": <(?:!doctype|html)", answer, maxsplit=1, flags=re.IGNORECASE)[0]
 
 

@@ -85,7 +85,10 @@ def faults(node: Mapping[str, Any]) -> Sequence[str]:
 
 
 def last_backup(node: Mapping[str, Any], status: Mapping[str, Any]) -> datetime | None:
-    """Only ``status`` has the backups at a URL and those of other nodes, but ``node`` is more recent."""
+    """The time of the newest backup.
+
+    Only ``status`` has the backups at a URL and those of other nodes, but ``node`` is more recent.
+    """
     in_folder = moment(node["storage"]["measures"].get("backed_up_timestamp_seconds"))
     of_any_node = status.get("last_backup") and datetime.fromisoformat(status["last_backup"])
     return max(filter(None, (in_folder, of_any_node)), default=None)
@@ -107,7 +110,7 @@ def moment(seconds: float | None) -> datetime | None:
 
 
 async def acknowledge_loss(visitor: Visitor) -> Response:
-    """The button in the list of problems."""
+    """Acknowledge a loss, for the button in the list of problems."""
     form = await visitor.form()
     await acknowledge(visitor.client, form.get("name", ""))
     visitor.tell("Acknowledged the loss.")

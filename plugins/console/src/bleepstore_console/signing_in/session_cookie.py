@@ -11,7 +11,9 @@ _PORT = re.compile(r":([0-9]{1,5})\Z")
 
 
 def cookie_name(request: Request) -> str:
-    """Cookies ignore ports, so the name has the port: two consoles on one host do not replace each other's.
+    """The name of the session cookie, which contains the port.
+
+    Cookies ignore ports, so two consoles on one host would otherwise replace each other's cookie.
 
     The port in the browser's address comes first, because containers all listen on the same port.
     """

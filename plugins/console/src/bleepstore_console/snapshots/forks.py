@@ -23,7 +23,7 @@ class Warnings(NamedTuple):
 
 
 def _forks_path(visitor: Visitor) -> tuple[str, ...]:
-    """Raises ClientError if the server has no forks."""
+    """The path of the bucket's forks in the admin API. Raises ClientError if the server has no forks."""
     if not visitor.server.has_feature("snapshots"):
         raise ClientError(404, "NotFound", "This server does not have snapshots and forks.")
     return "buckets", visitor.bucket, "forks"

@@ -62,7 +62,7 @@ def thumbnail(content: bytes) -> bytes:
 
 
 def _scaled(picture: Image.Image, size: tuple[int, int]) -> Image.Image:
-    """The result has the mode RGB or RGBA."""
+    """Scale a picture. The result has the mode RGB or RGBA."""
     if picture.mode.startswith("I"):  # grey with 16 bits, which ``convert`` would clip to white
         picture = picture.point(lambda value: value / 257).convert("L")
         picture.info.clear()
@@ -76,7 +76,7 @@ def _scaled(picture: Image.Image, size: tuple[int, int]) -> Image.Image:
 
 
 def _encoded(picture: Image.Image, profile: bytes | None) -> bytes:
-    """The result omits the metadata of the source, such as the place of a photo."""
+    """Encode a picture without the metadata of its source, such as the place of a photo."""
     picture.info.clear()
     result = BytesIO()
     if picture.mode == "RGBA" and picture.getchannel("A").getextrema() != (255, 255):

@@ -32,7 +32,7 @@ def thumbnail_pool() -> ConverterPool:
 
 
 async def thumbnail(visitor: Visitor) -> Response:
-    """Errors are plain text, because a grid can cause hundreds and shows none of them."""
+    """Send a thumbnail. Errors are plain text, because a grid can cause hundreds and shows none of them."""
     try:
         return await _thumbnail(visitor)
     except ClientError as error:

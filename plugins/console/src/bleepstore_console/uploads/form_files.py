@@ -53,7 +53,7 @@ class FormFiles:
     """Iterates over the files of a form. Other fields are skipped."""
 
     def __init__(self, request: Request) -> None:
-        """Raises ClientError if the request is not a form with files."""
+        """Prepare to parse the body. Raises ClientError if the request is not a form with files."""
         _, boundary = form_type(request)
         if not 1 <= len(boundary) <= 200:
             raise ClientError(400, "MalformedForm", "The request is not a form with files.")

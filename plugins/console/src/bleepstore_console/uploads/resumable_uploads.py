@@ -169,7 +169,10 @@ async def begin(visitor: Visitor) -> Response:
 
 
 def _plan(upload: str, size: int, parts: Mapping[int, Part], changes: Mapping[str, str]) -> Response:
-    """Parts without a checksum cannot be compared, so they are sent again."""
+    """The reply that tells a script the part size and the stored parts.
+
+    Parts without a checksum cannot be compared, so they are sent again.
+    """
     stored = {
         number: {"etag": part.etag, "checksum": part.crc64nvme}
         for number, part in parts.items()
@@ -258,7 +261,10 @@ async def discard(visitor: Visitor) -> Response:
 
 
 async def ready(_: Visitor) -> Response:
-    """Scripts ask this after a lost connection, before they send a part again."""
+    """Confirm that the console is reachable.
+
+    Scripts ask this after a lost connection, before they send a part again.
+    """
     return Response(status_code=204)
 
 

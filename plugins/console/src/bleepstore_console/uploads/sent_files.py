@@ -63,7 +63,10 @@ class Target(NamedTuple):
 async def exact_target(
     visitor: Visitor, bucket: str, key: str, headers: dict[str, str] | None = None
 ) -> Target:
-    """An object is replaced only if the query has ``replace``, and the visitor may read it."""
+    """The target for an upload to exactly this key.
+
+    An object is replaced only if the query has ``replace``, and the visitor may read it.
+    """
     found = None
     is_hidden = True
     with suppress_error(403):
@@ -95,7 +98,9 @@ def names_for(key: str) -> Iterator[str]:
 
 
 async def _is_taken(visitor: Visitor, bucket: str, key: str) -> bool:
-    """Find out with a write that always fails: with 412 if the key exists, and otherwise with 404.
+    """Whether a key exists.
+
+    The test is a write that always fails: with 412 if so, and otherwise with 404.
 
     A file arrives only once, so its key must be known before. Other servers may ignore the condition.
     """

@@ -74,7 +74,7 @@ class AccountDetails:
 
 
 async def read_account(client: Client) -> AccountDetails:
-    """Raises ClientError."""
+    """Read all users, groups and managed policies. Raises ClientError."""
     account = AccountDetails()
     marker = dict[str, str]()
     while True:

@@ -101,7 +101,9 @@ def next_commands(own: OwnFolders) -> dict[str, str]:
 
 
 def _rclone_options(own: OwnFolders) -> str:
-    """By default, rclone creates the bucket before an upload, and reads the headers of the object after it.
+    """The options that turn off those requests of rclone that the key may not send.
+
+    By default, rclone creates the bucket before an upload, and reads the headers of the object after it.
 
     Authority: https://rclone.org/s3/
     """
@@ -116,12 +118,12 @@ def _for_sql(text: str) -> str:
 
 
 def _for_rclone(text: str) -> str:
-    """rclone reads a value literally, unless it begins with one of its two kinds of quotes."""
+    # rclone reads a value literally, unless it begins with one of its two kinds of quotes.
     return f"`{text}`" if text.startswith(("`", '"""')) else text
 
 
 def _for_env_file(text: str) -> str:
-    """Single quotes keep a text literal. Double quotes need escapes."""
+    # Single quotes keep a text literal. Double quotes need escapes.
     if "'" not in text:
         return shlex.quote(text)
     return json.dumps(text).replace("$", "\\$")

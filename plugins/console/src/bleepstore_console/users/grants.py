@@ -14,7 +14,9 @@ from bleepstore_console.users.named_rights import NamedRights
 async def add_rights(
     client: Client, kind: Literal["User", "Group"], name: str, form: Mapping[str, str]
 ) -> str:
-    """Returns the rights in words. Raises ClientError, ValueError.
+    """Grant the rights that a form names, and return them in words.
+
+    Raises ClientError, ValueError.
 
     ``rights`` can be the ARN of a policy. ``replaces`` names an inline policy that is then deleted.
     """

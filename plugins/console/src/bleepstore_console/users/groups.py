@@ -137,7 +137,7 @@ async def _delete(visitor: Visitor, group: Group, members: Mapping[str, list[str
 
 
 async def _check_editable(visitor: Visitor, name: str) -> None:
-    """Raises ValueError for a group of the configuration."""
+    """Refuse to change a group of the server's configuration. Raises ValueError."""
     group = (await read_account(visitor.client)).group(name)
     if group is not None and group.is_configured:
         raise ValueError(

@@ -13,7 +13,7 @@ from bleepstore_console.visitor import Visitor
 
 @dataclass(frozen=True)
 class IamPermissions:
-    """``may("CreateUser")`` decides whether a page offers a change."""
+    """The visitor's IAM permissions. ``may("CreateUser")`` decides whether a page offers a change."""
 
     actions: frozenset[str] | None
     """``None``: the server does not tell, so all changes are offered."""
@@ -24,7 +24,7 @@ class IamPermissions:
 
 
 async def iam_permissions(visitor: Visitor, arn: str = "") -> IamPermissions:
-    """The visitor's rights for the user, group or policy with this ARN, or else for any of them."""
+    """The visitor's permissions for the user, group or policy with this ARN, or else for any of them."""
     try:
         reply = await visitor.client.admin("GET", "iam-rights", resource=arn or None)
     except ClientError:

@@ -130,7 +130,7 @@ async def listed_keys(client: Client, user: str | None) -> list[Key]:
 
 
 async def keys_of(client: Client, user: str | None) -> tuple[Key, ...]:
-    """:func:`listed_keys` with their last use, if the visitor may read it."""
+    """The keys of :func:`listed_keys` with their last use, if the visitor may read it."""
     return tuple([await _with_use(client, key) for key in await listed_keys(client, user)])
 
 
@@ -154,7 +154,7 @@ async def _with_use(client: Client, key: Key) -> Key:
 
 
 def read_rights(detail: Element, kind: str) -> Iterator[Right]:
-    """``kind``: ``User`` or ``Group``."""
+    """Yield the policies and groups of a holder, whose ``kind`` is ``User`` or ``Group``."""
     for policy in detail.iterfind("{*}AttachedManagedPolicies/{*}member"):
         yield Right(_text(policy, "PolicyName"), f"Detach{kind}Policy", _text(policy, "PolicyArn"))
     for policy in detail.iterfind(f"{{*}}{kind}PolicyList/{{*}}member"):

@@ -95,7 +95,10 @@ async def delete(visitor: Visitor) -> Response:
 
 
 async def _delete(client: Client, name: str, removals: Sequence[tuple[str, str]]) -> None:
-    """IAM deletes only users without keys, policies and groups. ``removals``: actions with their values."""
+    """Delete a user after its keys, policies and groups, as IAM requires.
+
+    ``removals`` has the actions that remove the policies and groups, with their values.
+    """
     keys = []
     with suppress_error(403):  # a user without keys can still be deleted
         keys = await listed_keys(client, name)

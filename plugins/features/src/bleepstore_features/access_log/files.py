@@ -51,7 +51,7 @@ class LogFiles:
     """The files of a node. All methods block, and any process can call them."""
 
     def __init__(self, folder: Path, *, file_bytes: int, max_bytes: int) -> None:
-        """``file_bytes``: size at which a file is full. ``max_bytes``: maximum size of all files."""
+        """Use a folder whose files are full at ``file_bytes``, and may take ``max_bytes`` in total."""
         self.folder = folder
         self._file_bytes = file_bytes
         self._max_bytes = max_bytes
@@ -142,7 +142,7 @@ def read(path: Path) -> tuple[list[Line], dict[str, Any]]:
 
 
 class RefusedLogs:
-    """``refused/`` has the lines of each target in files of their own, so that they delay no other log::
+    """Keeps each target's refused lines in separate files in ``refused/``, so they delay no other log::
 
         OWNER.TARGET.TIME-UNIQUE      digests of the account and of the target, and the name of the full file
 
@@ -196,7 +196,10 @@ class RefusedLogs:
         return min((path for path in self._sizes if path.name.startswith(owner)), key=full_name)
 
     def _remove_empty_folder(self) -> None:
-        """While the folder exists, new lines get only the other half of the backlog."""
+        """Remove the folder if it is empty.
+
+        While the folder exists, new lines get only the other half of the backlog.
+        """
         if not self._sizes:
             with contextlib.suppress(OSError):
                 self._folder.rmdir()

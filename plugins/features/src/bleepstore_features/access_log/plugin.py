@@ -84,7 +84,7 @@ class Observer:
                 self.collector.add(reply)
 
     async def reset_for_tests(self) -> None:
-        """Lines that are not delivered yet must not reach a new bucket with the name of their target."""
+        # Lines that are not delivered yet must not reach a new bucket with the name of their target.
         if self._has_collector:
             await self.collector.discard()
             self._has_collector = False
@@ -98,7 +98,7 @@ class Observer:
 
 
 async def _deliver(services: Services) -> None:
-    """Lines of an earlier run are delivered at once, and new lines at the end of their interval."""
+    # Lines of an earlier run are delivered at once, and new lines at the end of their interval.
     interval = services.settings.bucket_logging.interval / 1000
     due_at = monotonic()
     while not await has_files(services, FOLDER):

@@ -21,7 +21,7 @@ LINES_DROPPED = Problem(
 
 
 async def show_refused_logs(services: Services, cases: Iterable[tuple[str, str]]) -> None:
-    """``cases``: the owner of each log that waits on this node, and the reason."""
+    """Report the logs that wait on this node as problems. Each case is the log's owner and the reason."""
     problems = by_account(services, cases, _refused)
     await FailingWork.of(services).set_all(REFUSED, problems, at_once=True, is_of_store=False)
 

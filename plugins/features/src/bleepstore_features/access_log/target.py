@@ -29,7 +29,7 @@ class Target:
     """The target of the log of one bucket."""
 
     def __init__(self, bucket: str, owner: str, region: str, enabled: LoggingEnabled) -> None:
-        """``bucket``, ``owner`` and ``region`` describe the bucket that is logged."""
+        # `bucket`, `owner` and `region` describe the bucket that is logged.
         self.bucket = enabled.target_bucket or ""
         self.owner = owner
         self.source = bucket

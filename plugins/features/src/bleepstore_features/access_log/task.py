@@ -38,7 +38,10 @@ log = logging.getLogger("bleepstore.upkeep")
 
 
 async def run(services: Services, due_at: float) -> None:
-    """Files that are not full are delivered at ``due_at`` (monotonic), and then once in each interval."""
+    """Deliver log files until cancelled.
+
+    Files that are not full are delivered at ``due_at`` (monotonic), and then once in each interval.
+    """
     files = LogFiles.of(services)
     interval = services.settings.bucket_logging.interval / 1000
     work = Delivery(services, await asyncio.to_thread(RefusedLogs, files))
@@ -172,7 +175,7 @@ def _unique(name: str, digest: str) -> str:
 
 
 def _read_if_present(path: Path) -> tuple[list[Line], dict[str, Any]]:
-    """An operator can delete the files of refused lines."""
+    # An operator can delete the files of refused lines.
     return read(path) if path.exists() else ([], {})
 
 

@@ -91,7 +91,7 @@ class Sizes:
         self.by_class: dict[str, list[list[int]]] = defaultdict(lambda: [[0, 0] for _ in GROUPS])
 
     def add(self, storage_class: str, age: int, size: int) -> None:
-        """``age``: in milliseconds."""
+        """Count an object. Its ``age`` is in milliseconds."""
         groups = self.by_class[storage_class]
         counted = [groups[-1]]
         if size >= MIN_SIZE:

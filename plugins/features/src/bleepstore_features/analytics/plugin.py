@@ -38,7 +38,7 @@ class AnalyticsPlugin(Feature):
         return (self.task(lazy("bleepstore_features.analytics.task.run")),)
 
     async def wait_for_work(self, services: Services) -> None:
-        """The first export is due at midnight, so that tests and Terraform can delete new buckets."""
+        # The first export is due at midnight, so that tests and Terraform can delete new buckets.
         await super().wait_for_work(services)
         today = services.clock() // DAY
         while services.clock() // DAY == today:  # noqa: ASYNC110 - the clock can be set

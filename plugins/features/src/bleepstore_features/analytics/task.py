@@ -50,7 +50,10 @@ class AnalyticsSchedule(DailySchedule[Analysis]):
         ]
 
     async def age(self, bucket: BucketRecord, milliseconds: int) -> None:
-        """The date of a file in another bucket has not moved. A missing file counts as written now."""
+        """Move the times of the last exports back, after a bucket was aged.
+
+        The date of a file in another bucket has not moved. A missing file counts as written now.
+        """
         for analysis in await read_analyses(self.services, bucket):
             exported = await self._exported(bucket, analysis)
             has_moved = analysis.destination == bucket.name and (bucket.id, analysis.id) not in self._aged

@@ -80,7 +80,7 @@ async def check(x: Exchange, requested: InventoryConfiguration) -> None:
 
 
 async def _authorize_reads(x: Exchange, inventory: Inventory) -> None:
-    """The client must be allowed to read all that a report shows. Raises S3Error AccessDenied."""
+    """Check that the client may read all that a report shows. Raises S3Error AccessDenied."""
     author = Author(x)
     actions = [_READ_BY[field] for field in inventory.fields if field in _READ_BY]
     await author.require_listing(x.loaded_bucket, inventory.prefix, versions=inventory.older)
@@ -90,7 +90,7 @@ async def _authorize_reads(x: Exchange, inventory: Inventory) -> None:
 
 
 def _check_encryption(x: Exchange, encryption: InventoryEncryption | None) -> None:
-    """Reports are encrypted like other objects. Raises S3Error MalformedXML, NotImplemented."""
+    """Check the encryption of reports like that of objects. Raises S3Error MalformedXML, NotImplemented."""
     if encryption is None:
         return
     if encryption.sses3 is not None and encryption.ssekms is not None:

@@ -198,13 +198,16 @@ def _add_functions(database: sqlite3.Connection, spec: ReportSpec) -> None:
 
 
 def _quoted(key: bytes) -> str:
-    """The key is URL-encoded. A space is ``%20``, because some programs decode ``+`` and others do not."""
+    """URL-encode a key. A space is ``%20``, because some programs decode ``+`` and others do not."""
     return encoded_cell(key)
 
 
 @lru_cache(maxsize=1024)
 def _access_control_list(stored: bytes | None, owner: str) -> str:
-    """https://docs.aws.amazon.com/AmazonS3/latest/userguide/objectacl.html"""
+    """The ACL of an object as JSON in Base64.
+
+    Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/objectacl.html
+    """
     from bleepstore.auth.policies.acl import GROUPS, effective
 
     grants = [

@@ -38,7 +38,10 @@ class ReportObjects:
         """Key and version id of each object."""
 
     async def authorize(self) -> None:
-        """Raises S3Error if the destination would refuse the data files. Each write is checked again."""
+        """Check that the destination would accept the data files.
+
+        Each write is checked again. Raises S3Error.
+        """
         key = f"{self._folder}data/{self._services.new_id()}-1.{self._extension}"
         await authorize_report(
             self._services, self._caller, self._destination, key, encryption=self._encryption

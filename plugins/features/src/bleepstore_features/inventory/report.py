@@ -110,7 +110,7 @@ async def write_report(
 
 
 async def _check_space(services: Services, bucket: BucketRecord) -> None:
-    """Raises ReportFailed if temporary files could fill the disk, because other writes would fail then."""
+    """Check that temporary files cannot fill the disk and make other writes fail. Raises ReportFailed."""
     if services.directory is None:
         return
     used = await services.metadata.usage(bucket.owner, bucket.id)
@@ -206,7 +206,7 @@ def _temporary_folder(directory: Path | None) -> Iterator[Path]:
 
 @contextmanager
 def _locked(folder: Path) -> Iterator[None]:
-    """Raises BlockingIOError if another process uses the folder."""
+    """Lock a folder during the block. Raises BlockingIOError if another process uses it."""
     if (descriptor := lock_folder(folder)) is None:
         raise BlockingIOError(f"{folder}: is in use")
     try:

@@ -54,7 +54,7 @@ class InventorySchedule(DailySchedule[Inventory]):
     retry_text = "every 10 minutes"
 
     def trigger(self) -> object:
-        """Any change of a bucket also counts, as a new configuration must be recorded before midnight."""
+        # Any change of a bucket also counts, as a new configuration must be recorded before midnight.
         seq = self.services.metadata.iam_seq
         return object() if seq is None else (super().trigger(), seq)
 

@@ -68,7 +68,7 @@ def is_creator(identity: Identity, job: JobRecord) -> bool:
 
 
 def _name(identity: Identity) -> str:
-    """An access key can be deleted and given to another user. This name tells them apart."""
+    """The id of the user or account. An access key can be deleted and then given to another user."""
     who = identity.user or identity.account
     return "" if who is None else who.id
 
@@ -80,7 +80,10 @@ class _Creator(Authenticator):
         self._identity: Identity | None = None
 
     async def authenticate(self, x: Exchange) -> Authentication:
-        """Raises JobFailed if the access key is no longer valid."""
+        """Authenticate a request as the job's creator.
+
+        Raises JobFailed if the access key is no longer valid.
+        """
         identity = self._identity
         if identity is None or not is_current(identity, x):
             try:
@@ -166,7 +169,7 @@ class CreatorRequests:
 
 
 def _check_late_result(document: bytes) -> None:
-    """Raises S3Error if the body of a reply with status 200 is an error document."""
+    """Check that the body of a reply with status 200 is not an error document. Raises S3Error."""
     if b"<Error>" in document:
         from defusedxml.ElementTree import fromstring
 

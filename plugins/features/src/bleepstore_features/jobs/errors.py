@@ -71,7 +71,7 @@ def is_temporary(error: S3Error) -> bool:
 
 @contextmanager
 def failing_job(text: str) -> Iterator[None]:
-    """An S3Error that is not temporary becomes JobFailed. Its reason begins with ``text``."""
+    """Turn an S3Error that is not temporary into JobFailed, with a reason that begins with ``text``."""
     try:
         yield
     except S3Error as error:

@@ -30,7 +30,7 @@ PAGE = 250
 
 class ManifestGenerator:
     def __init__(self, generator: shapes.S3JobManifestGenerator) -> None:
-        """Raises S3Error BadRequestException."""
+        """Read the bucket and the filter. Raises S3Error BadRequestException."""
         self._generator = generator
         self._filter = conditions = generator.filter or shapes.JobManifestGeneratorFilter()
         self._names = conditions.key_name_constraint or shapes.KeyNameConstraint()
@@ -90,7 +90,10 @@ class ManifestGenerator:
         return bucket
 
     async def _matches(self, services: Services, requests: CreatorRequests, entry: ObjectEntry) -> bool:
-        """A listing is not checked, so a match is decided again by the record. Raises MetadataDamaged."""
+        """Whether an object matches the filter.
+
+        A listing is not checked, so a match is decided again by the record. Raises MetadataDamaged.
+        """
         with suppress(TypeError):  # a damaged value
             if not self._matches_entry(entry):
                 return False

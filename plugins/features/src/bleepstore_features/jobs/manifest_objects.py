@@ -218,7 +218,7 @@ def parse_line(line: str, place: str, fields: Sequence[str], *, no_version: str 
 
 
 def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
-    """Raises ValueError with the cause, and csv.Error."""
+    """Parse a line of a manifest. Raises ValueError with the cause, and csv.Error."""
     if "\0" in line or _UNDECODED.search(line):
         raise ValueError("it is not UTF-8. Save the manifest as UTF-8.")
     cells = next(csv.reader([line], strict=True)) if '"' in line else line.split(",")

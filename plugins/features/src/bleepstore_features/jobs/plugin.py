@@ -128,7 +128,7 @@ def _first(ids: Sequence[str]) -> str:
 def _task(
     name: str, work: Callable[[Services], Awaitable[None]], statuses: Sequence[str] = ()
 ) -> BackgroundTask:
-    """It calls ``work`` at the first open job with one of the statuses. Most servers never have one."""
+    """A task that calls ``work`` at the first open job with one of the statuses. Most servers have none."""
 
     async def run(services: Services) -> None:
         if (reads := services.metadata.jobs) is not None:

@@ -52,7 +52,10 @@ class Preparer(AccountWorker):
 
 
 async def _prepare(job: BatchJob) -> None:
-    """Raises Refused if a client cancels the job, and errors that are temporary."""
+    """Give a job its tasks, or mark it as failed.
+
+    Raises Refused if a client cancels the job, and errors that are temporary.
+    """
     await job.move(PREPARING)
     try:
         if is_uploaded(job):
@@ -65,7 +68,10 @@ async def _prepare(job: BatchJob) -> None:
 
 
 async def end_preparation(job: BatchJob) -> None:
-    """Call it after the last task was added. Raises JobFailed and Refused."""
+    """Make a job ready, or let it wait for confirmation, after its last task was added.
+
+    Raises JobFailed and Refused.
+    """
     if not job.record.total:
         cause = "The manifest has no lines." if job.request.manifest else "No object matches the filter."
         raise JobFailed(INVALID, cause)
@@ -90,7 +96,10 @@ async def _wait_for_upload(job: BatchJob) -> None:
 
 
 async def _store_tasks(job: BatchJob) -> None:
-    """The only loop that drives a manifest or a listing. It takes turns by time, with or without tasks."""
+    """Store the tasks that a job still lacks.
+
+    This is the only loop that drives a manifest or a listing. It takes turns by time, with or without tasks.
+    """
     waiting: list[NewTask] = []
     space = TaskSpace(job)
     next_check = monotonic() + CHECK_INTERVAL
@@ -108,7 +117,7 @@ async def _store_tasks(job: BatchJob) -> None:
 
 
 async def add_tasks(job: BatchJob, space: TaskSpace, tasks: list[NewTask]) -> None:
-    """Raises Refused if the job was cancelled, also without tasks."""
+    """Store tasks. Raises Refused if the job was cancelled, even if the list is empty."""
     await job.check_status()
     if not tasks:
         return

@@ -44,13 +44,16 @@ class Folder(NamedTuple):
 
 
 def report_folder(report: JobReport, job_id: str) -> Folder:
-    """Raises S3Error BadRequestException."""
+    """The folder for the report of a job. Raises S3Error BadRequestException."""
     bucket = bucket_of(report.bucket, "The Bucket of Report")
     return Folder(bucket, f"{folder_of(report.prefix)}job-{job_id}/", _owner(report.expected_bucket_owner))
 
 
 def manifest_folder(request: CreateJobRequest, job_id: str) -> Folder | None:
-    """``None`` if the job stores no manifest. Raises S3Error BadRequestException."""
+    """The folder for a generated manifest, or ``None`` if the job stores none.
+
+    Raises S3Error BadRequestException.
+    """
     generator = request.manifest_generator.s3_job_manifest_generator if request.manifest_generator else None
     if generator is None or not generator.enable_manifest_output:
         return None
@@ -173,7 +176,7 @@ async def _put_json(job: BatchJob, folder: Folder, manifest: Mapping[str, object
 async def _put(
     job: BatchJob, folder: Folder, key: str, headers: Mapping[str, str], body: bytes | AsyncIterator[bytes]
 ) -> str:
-    """Returns the ETag. Raises JobFailed and temporary errors."""
+    """Write an object, and return its ETag. Raises JobFailed and temporary errors."""
     request = S3Request("PUT", folder.bucket, key, {}, {**folder.headers, **headers}, body)
     with failing_job(f"A file cannot be written to {folder.bucket}"):
         return (await job.requests.change(request)).headers["etag"].strip('"')

@@ -73,7 +73,7 @@ async def run_jobs(services: Services) -> None:
 
 
 async def end_cancelled_jobs(services: Services) -> None:
-    """Runs instead of :func:`run_jobs` while the feature is disabled."""
+    """End cancelled jobs. This runs instead of :func:`run_jobs` while the feature is disabled."""
     await run_workers(services, Canceller)
 
 
@@ -155,7 +155,9 @@ class Runner(Canceller):
 async def _run_tasks(
     job: BatchJob, request_of: TaskRequests, tasks: Sequence[JobTask], *, is_last_attempt: bool
 ) -> tuple[Failure, ...]:
-    """Returns the tasks that have failed. Tasks with the same key run in the order of the manifest.
+    """Run tasks, and return those that failed.
+
+    Tasks with the same key run in the order of the manifest.
 
     Raises JobFailed and temporary errors, after all running requests have ended.
     """

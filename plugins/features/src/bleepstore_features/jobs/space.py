@@ -75,7 +75,10 @@ class TaskSpace:
         self._left = 0
 
     async def take(self, size: int) -> None:
-        """Call it before tasks are added. Raises JobFailed, and JobWaits if ending jobs will free space."""
+        """Reserve space before tasks are added.
+
+        Raises JobFailed, and JobWaits if jobs that are ending will free space.
+        """
         if size > self._left:  # at the beginning, and at the limit: other jobs may have ended since then
             await self._count(size)
         self._left -= size

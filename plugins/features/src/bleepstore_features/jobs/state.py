@@ -65,7 +65,7 @@ class BatchJob:
         return xml.read(CreateJobRequest, self.record.request)
 
     async def check_status(self) -> None:
-        """Raises Refused if a client has changed the status."""
+        """Check that no client has changed the status. Raises Refused."""
         record = await job_reads(self.services).job(self.record.id)
         if record is None or record.status != self.record.status:
             raise Refused(Reason.JOB_STATE)

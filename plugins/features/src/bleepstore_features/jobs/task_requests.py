@@ -163,7 +163,10 @@ def _restore(operation: job_shapes.S3InitiateRestoreObjectOperation) -> TaskRequ
 
 
 def _deletion(task: JobTask) -> S3Request:
-    """The condition makes a missing object a failure, and keeps it from getting a delete marker."""
+    """The DeleteObject request of a task.
+
+    The condition makes a missing object a failure, and keeps it from getting a delete marker.
+    """
     if task.version:
         return S3Request("DELETE", task.bucket, task.key, {"versionId": task.version})
     return S3Request("DELETE", task.bucket, task.key, headers={"if-match": "*"})
@@ -175,7 +178,10 @@ def tag_shapes(tags: Iterable[job_shapes.S3Tag] | None) -> tuple[shapes.Tag, ...
 
 
 def _copy(operation: job_shapes.S3CopyObjectOperation) -> TaskRequests:
-    """https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_S3CopyObjectOperation.html"""
+    """The function that makes the CopyObject request of a task.
+
+    Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_S3CopyObjectOperation.html
+    """
     bucket = bucket_of(operation.target_resource, "TargetResource")
     folder = folder_of(operation.target_key_prefix)
     headers = _copy_headers(operation)

@@ -38,7 +38,7 @@ def object_of(arn: str | None, element: str) -> tuple[str, str]:
 
 
 def time_of(text: str, element: str) -> int:
-    """Milliseconds since 1970."""
+    """Parse a time in ISO 8601 into milliseconds since 1970."""
     time = parse_iso_time(text)
     if time is None:
         raise bad_request(f"{element} must be a time in ISO 8601.")

@@ -193,7 +193,7 @@ async def delete_keep_deleted(call: Call) -> Json:
 
 
 async def _changeable_bucket(call: Call) -> BucketRecord:
-    """Raises AdminError AccessDenied if the caller may not change versioning."""
+    """The bucket in the path. Raises AdminError AccessDenied if the caller may not change versioning."""
     bucket = await call.bucket()
     if not await call.may(CHANGE_VERSIONING, bucket, None):
         raise AdminError("AccessDenied", f"This also needs the permission {CHANGE_VERSIONING.action}.")

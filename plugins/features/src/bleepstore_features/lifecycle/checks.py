@@ -32,7 +32,9 @@ MIN_DAYS = {"STANDARD_IA": 30, "ONEZONE_IA": 30}
 def check_rules(
     configuration: LifecycleConfiguration, *, classes: bool, archives: bool, minio: bool = False
 ) -> None:
-    """Raises S3Error.
+    """Validate a lifecycle configuration.
+
+    Raises S3Error.
 
     ``classes``: whether the server supports transitions to other storage classes. ``archives``: whether these
     can be archive classes such as GLACIER. ``minio``: whether the store has MinIO's dialect.
@@ -144,7 +146,10 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
 
 
 def _check_order(rule: LifecycleRule) -> None:
-    """Raises S3Error if days and dates are mixed, or if the expiration is not after the last transition."""
+    """Check that days and dates are not mixed, and that the expiration follows the last transition.
+
+    Raises S3Error.
+    """
     transitions = rule.transitions
     expiration = rule.expiration
     dated = {t.date is not None for t in transitions}

@@ -30,7 +30,7 @@ async def times_until_due(services: Services, bucket: BucketRecord) -> set[int]:
 
 
 def _without_future_dates(rule: ParsedLifecycleRule, now: int) -> ParsedLifecycleRule:
-    """Ageing does not bring a ``Date`` nearer."""
+    """The rule without actions at a future ``Date``, which ageing does not bring nearer."""
     return rule._replace(
         date=rule.date if (rule.date or 0) <= now else None,
         transitions=tuple(one for one in rule.transitions if (one.date or 0) <= now),

@@ -1,6 +1,6 @@
 """The events of one account for one target.
 
-New events are handed over while the queue has room. If it is full, it notes only the seq of the newest, and
+New events are handed over until the queue is full. After that, it notes only the seq of the newest, and
 reads the missing ones from the database later. So a backlog needs no memory, and delays no other account.
 """
 
@@ -37,7 +37,10 @@ class AccountQueue:
         deliver: Callable[[Notification], Awaitable[None]],
         moved: asyncio.Event,
     ) -> None:
-        """``window``: the maximum of unfinished messages. ``moved`` is set when :attr:`position` changes."""
+        """Create a queue with at most ``window`` unfinished messages.
+
+        ``moved`` is set when :attr:`position` changes.
+        """
         self._account = account
         self._rules = rules
         self._window = window

@@ -162,7 +162,7 @@ class Delivery:
             await asyncio.sleep(backoff.next_delay())
 
     def forget(self, last: int, account: str | None) -> None:
-        """See :meth:`FollowingSink.forget`."""
+        """Cancel the messages of dropped events. See :meth:`FollowingSink.forget`."""
         self._dropped[account] = max(last, self._dropped.get(account, 0))
         for owner, queue in self._queues.items():
             if account in (None, owner):
@@ -313,7 +313,7 @@ class Delivery:
             self._probing = False
 
     def _note_answer(self, answer: str) -> None:
-        """The target works."""
+        """Record that the target works."""
         state = self._state
         now = self._services.clock()
         state.answer = answer

@@ -29,11 +29,11 @@ async def _problems(services: Services) -> Sequence[Problem]:
 
 
 class _Disabled(DisabledFeature):
-    """It has no sinks, so the kernel keeps the events of its targets like those of removed ones."""
+    """The feature without sinks. The kernel keeps the events of its targets like those of removed ones."""
 
     @hookimpl
     def bleepstore_notification_targets(self) -> Iterable[TargetSpec]:
-        """The configuration stays valid."""
+        # The types of targets remain, so that the configuration stays valid.
         return plugin.bleepstore_notification_targets()
 
 

@@ -30,7 +30,10 @@ def target_failing(name: str, reason: str) -> Problem:
 
 
 def messages_skipped(name: str) -> Problem:
-    """The text names no message, so that further ones do not write the record again."""
+    """The problem for a target whose messages were skipped.
+
+    The text names no message, so that further ones do not write the record again.
+    """
     return Problem(
         kind="events-skipped",
         subject=name,
@@ -52,7 +55,7 @@ class OrphanedRules:
         self._problems: Sequence[Problem] = ()
 
     async def problems(self, services: Services) -> Sequence[Problem]:
-        """Searches again after a bucket has changed."""
+        """The current problems. The search is repeated after a bucket has changed."""
         seq = services.metadata.iam_seq
         if seq is None or seq != self._seq:
             buckets = [

@@ -124,7 +124,7 @@ def arn_of(target: TargetConfiguration) -> str:
 
 
 def aws_service(arn: str) -> str | None:
-    """``sqs``, ``sns`` or ``lambda`` for the ARN of a queue, topic or function of AWS."""
+    """The service in the ARN of a queue, topic or function of AWS: ``sqs``, ``sns`` or ``lambda``."""
     match = re.fullmatch(r"arn:aws[a-z-]*:(sqs|sns|lambda):.+", arn)
     return match[1] if match else None
 

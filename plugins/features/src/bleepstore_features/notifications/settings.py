@@ -36,7 +36,7 @@ class WebhookSettings:
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
 
     def __post_init__(self) -> None:
-        """Raises ValueError. The messages do not contain the URL, which can have a password."""
+        # The messages must not contain the URL, which can have a password.
         url = self.url.reveal()
         token = self.token.reveal() if self.token else ""
         if not (_is_address(url, ("http", "https")) and url.isascii() and url.isprintable()):
@@ -78,7 +78,7 @@ class AmqpSettings:
     timeout: Duration = setting(Duration(10_000), "How long the broker may take to confirm a message.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError. The messages do not contain the URL, which can have a password."""
+        # The messages must not contain the URL, which can have a password.
         _require_library("aio_pika", package="aio-pika")
         if not _is_address(self.url.reveal(), ("amqp", "amqps")):
             raise ValueError("url: expected an address such as amqp://user:password@example.com:5672/")
@@ -110,7 +110,7 @@ class NatsSettings:
     timeout: Duration = setting(Duration(10_000), "How long the server may take to acknowledge a message.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError. The messages do not contain the URL, which can have a password."""
+        # The messages must not contain the URL, which can have a password.
         _require_library("nats", package="nats-py")
         if not _is_address(self.url.reveal(), ("nats", "tls")):
             raise ValueError("url: expected an address such as nats://user:password@example.com:4222")
@@ -139,7 +139,6 @@ class SqsSettings:
     timeout: Duration = setting(Duration(10_000), "How long the service may take to answer.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
         _require_library("boto3", package="boto3")
         for name, value in (("queue_url", self.queue_url), ("endpoint", self.endpoint or self.queue_url)):
             if not _is_address(value, ("http", "https")) or "@" in value:
@@ -159,7 +158,7 @@ def _is_address(url: str, schemes: tuple[str, ...]) -> bool:
 
 
 def _require_library(module: str, *, package: str) -> None:
-    """Raise ValueError, with the command that installs it, if a library is missing. Does not import it."""
+    """Check that a library is installed, without importing it. Raises ValueError with the remedy."""
     if find_spec(module) is None:
         from bleepstore.optional.install_command import library_command
 

@@ -58,7 +58,7 @@ class SqsTarget(NotificationTarget):
             self._client.close()
 
     async def _call(self, operation: str, **options: Any) -> None:
-        """Raises MessageRefused and ConnectionError."""
+        """Call an operation of SQS in a thread. Raises MessageRefused and ConnectionError."""
         loop = asyncio.get_running_loop()
         done = loop.create_future()
 
@@ -98,7 +98,9 @@ class SqsTarget(NotificationTarget):
             raise ConnectionError(str(error)) from None
 
     def _request(self, operation: str, options: dict[str, Any]) -> None:
-        """A client keeps its first credentials. If they may be the cause of an error, replace the client.
+        """Send a request.
+
+        A client keeps its first credentials. If they may be the cause of an error, replace the client.
 
         So files and programs with new keys take effect at once, as they do for a test with a new client.
         """
@@ -133,7 +135,7 @@ def _may_be_about_keys(response: Any) -> bool:
 
 
 def _client(settings: SqsSettings) -> Any:
-    """Looks for credentials, which can need a request."""
+    """Create a client. It looks for credentials, which can need a request."""
     import boto3
     from botocore.config import Config
 

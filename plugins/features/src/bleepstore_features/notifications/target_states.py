@@ -73,7 +73,7 @@ def write_state(services: Services, name: str, state: TargetState) -> None:
 
 
 class _StoredStates:
-    """It is in ``Services.shared``."""
+    """The states of the targets in shared memory. The instance is in ``Services.shared``."""
 
     def __init__(self, services: Services) -> None:
         self.area = SharedMemory.of(services).area("notification targets", 512 * 1024)

@@ -34,7 +34,7 @@ class Targets:
     """The targets of one process."""
 
     def __init__(self, clock: Callable[[], int] = int) -> None:
-        """``clock``: returns milliseconds since 1970."""
+        # The clock returns milliseconds since 1970.
         self.tests = Slots(TESTS, spare=TESTS)
         """The slots for requests that test targets. Each test opens new connections."""
         self.running: dict[str, NotificationTarget] = {}

@@ -85,7 +85,10 @@ class Webhook(NotificationTarget):
 
     @asynccontextmanager
     async def _attempt(self) -> AsyncIterator[None]:
-        """Raises OSError. After a failure it reads the certificates again: they may have been replaced."""
+        """Run the block as one attempt to reach the target.
+
+        After a failure, the certificates are read again, because they may have been replaced. Raises OSError.
+        """
         if self._is_closed:
             raise ConnectionError("the target is closed")
         if self._has_failed and self._transport.tls is not None:
@@ -118,7 +121,7 @@ def _authorization(settings: WebhookSettings, user: str | None, password: str | 
 
 
 def _tls(settings: WebhookSettings) -> ssl.SSLContext:
-    """Raises OSError, which names the invalid file."""
+    """The TLS context for a target. Raises OSError, which names the invalid file."""
     if settings.ca_file is None and settings.client_certificate is None:
         return _system_tls()
     context = trusting(settings.ca_file)
@@ -129,5 +132,8 @@ def _tls(settings: WebhookSettings) -> ssl.SSLContext:
 
 @cache
 def _system_tls() -> ssl.SSLContext:
-    """Loading the system's authorities blocks the event loop, and clients can ask for a test at any time."""
+    """The cached TLS context of the system.
+
+    Loading the system's authorities blocks the event loop, and clients can ask for a test at any time.
+    """
     return ssl.create_default_context()

@@ -3,7 +3,7 @@
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html,
 https://docs.aws.amazon.com/AmazonS3/latest/userguide/replication-add-config.html and the shape
 ReplicationRule of the SDK's model.
-``Role`` is stored and not used. Instead the client must have the rights that the copies need here.
+``Role`` is stored and not used. Instead the client must have the permissions that the copies need here.
 """
 
 from __future__ import annotations
@@ -75,7 +75,10 @@ async def check(x: Exchange, requested: shapes.ReplicationConfiguration) -> shap
 
 
 def _check_storage_classes(x: Exchange, rules: Sequence[ParsedReplicationRule]) -> None:
-    """Raises S3Error NotImplemented if this server would refuse each copy, as it refuses such a PUT."""
+    """Refuse a storage class that this server would refuse in each copy, as it does in a PUT.
+
+    Raises S3Error NotImplemented.
+    """
     settings = x.services.settings
     targets = replication_settings(settings).targets
     for rule in rules:
@@ -85,7 +88,7 @@ def _check_storage_classes(x: Exchange, rules: Sequence[ParsedReplicationRule]) 
 
 
 async def _authorize(x: Exchange, rules: Sequence[ParsedReplicationRule]) -> None:
-    """The client must be allowed to read and write all that the rules copy. Raises S3Error AccessDenied."""
+    """Check that the client may read and write all that the rules copy. Raises S3Error AccessDenied."""
     author = Author(x)
     source = x.loaded_bucket
     targets = replication_settings(x.services.settings).targets
@@ -107,7 +110,11 @@ async def _authorize(x: Exchange, rules: Sequence[ParsedReplicationRule]) -> Non
 async def _authorize_writes(
     author: Author, rule: ParsedReplicationRule, destination: BucketRecord, *, is_own: bool
 ) -> None:
-    """``is_own``: the buckets have the same owner. Otherwise the destination's policy allows the service."""
+    """Check that the author may write the copies of a rule.
+
+    ``is_own`` says that the buckets have the same owner. Otherwise the destination's policy allows the
+    service.
+    """
     needed = ["s3:ReplicateObject"]
     changes = [*_CHANGES]
     if rule.markers:
@@ -132,7 +139,7 @@ async def _check_targets(x: Exchange, names: Collection[str]) -> None:
 
 
 async def _check_target(x: Exchange, name: str) -> None:
-    """Raises S3Error InvalidRequest if the bucket of a target is missing or cannot take the copies."""
+    """Check that the bucket of a target exists and can take the copies. Raises S3Error InvalidRequest."""
     try:
         destination = await open_destination(x.services, x.loaded_bucket, name)
         async with aclosing(destination), asyncio.timeout(PROBE_TIMEOUT):
@@ -149,7 +156,7 @@ async def _check_target(x: Exchange, name: str) -> None:
 
 
 def _check_rules(configuration: shapes.ReplicationConfiguration, services: Services | None = None) -> None:
-    """Raises S3Error for an invalid rule, and for an element that is not implemented."""
+    """Validate the rules. Raises S3Error for an invalid rule, and for an element that is not implemented."""
     rules = configuration.rules
     if not 1 <= len(rules) <= MAX_RULES:
         raise S3Error("MalformedXML")
@@ -174,7 +181,7 @@ def _invalid(message: str) -> S3Error:
 
 
 def _is_enabled(switch: Any) -> bool:
-    """``switch``: an element with a ``Status``, or ``None``. Raises S3Error MalformedXML."""
+    """Whether an optional element has the ``Status`` Enabled. Raises S3Error MalformedXML."""
     if switch is not None and switch.status not in (ENABLED, "Disabled"):
         raise S3Error("MalformedXML")
     return switch is not None and switch.status == ENABLED
@@ -197,7 +204,10 @@ def _check_rule(rule: shapes.ReplicationRule, services: Services | None) -> None
 
 
 def _check_without_filter(rule: shapes.ReplicationRule, criteria: shapes.SourceSelectionCriteria) -> None:
-    """The first version of the schema. Delete markers are copied unless the rule disables that."""
+    """Validate a rule in the first version of the schema.
+
+    Delete markers are copied unless the rule disables that.
+    """
     _is_enabled(rule.delete_marker_replication)
     if criteria.replica_modifications is not None:
         raise _invalid("ReplicaModifications cannot be used in a rule without a Filter.")

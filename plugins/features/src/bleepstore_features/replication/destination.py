@@ -41,7 +41,10 @@ class Destination:
         keep_encryption: bool = True,
         headers: Mapping[str, str] | None = None,
     ) -> None:
-        """``source``: the identity of the bucket that is copied. All requests get ``headers``."""
+        """Address the bucket that gets the copies.
+
+        ``source`` is the identity of the bucket that is copied. All requests get ``headers``.
+        """
         self.client = client
         self.bucket = bucket
         self.keep_encryption = keep_encryption
@@ -66,7 +69,7 @@ class Destination:
             raise unusable("Destination bucket cannot be the same as the source bucket.")
 
     async def has_object_lock(self) -> bool:
-        """``True`` also if the keys may not read the setting."""
+        """Whether the bucket has object lock. It is assumed if the keys may not read the setting."""
         try:
             await self.client.document("GET", f"/{self.bucket}", {"object-lock": ""}, headers=self._headers)
         except ClientError as error:
@@ -125,7 +128,7 @@ def _identity(reply: Mapping[str, str]) -> str:
 
 
 async def _probe(client: Client, bucket: str, headers: Mapping[str, str]) -> Mapping[str, str]:
-    """Returns the headers of the reply."""
+    """Probe a bucket, and return the headers of the reply."""
     root, reply = await client.document_and_headers(
         "GET", f"/{bucket}", {"versioning": ""}, headers={**headers, IDENTITY: "?"}
     )

@@ -50,7 +50,7 @@ def unusable(text: str, reason: str = UNUSABLE) -> ClientError:
 
 
 def failure_reason(error: Exception, *, is_marker: bool = False) -> str:
-    """``is_marker``: the version is a delete marker."""
+    """The reason code for a version or delete marker that could not be copied."""
     if isinstance(error, ErrorWithReason):
         return error.reason
     if not isinstance(error, ClientError):
@@ -81,7 +81,7 @@ def concerns_target(error: Exception) -> bool:
 
 
 def is_denial(error: Exception) -> bool:
-    """Whether the target lacks space, or refuses the rights or the address. That often concerns all versions.
+    """Whether the target lacks space, or refuses access or the address. That often concerns all versions.
 
     It can also concern one: a proxy that changes the path ``a//b`` causes a redirect or a wrong signature.
     """
@@ -94,7 +94,7 @@ def is_refusal(error: ClientError) -> bool:
 
 
 def is_expected(error: Exception) -> bool:
-    """``False`` for errors that only a fault in this program explains."""
+    """Whether an error can occur without a bug in this program."""
     return isinstance(error, (ClientError, StorageFault, S3Error))
 
 

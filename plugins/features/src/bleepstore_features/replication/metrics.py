@@ -52,7 +52,10 @@ class ReplicationCounts:
         self._counting: asyncio.Task[None] | None = None
 
     async def statuses(self) -> Sequence[RuleStatus]:
-        """Empty while there is no recent count, so that old values cannot hide or cause an alert."""
+        """The status of each rule, from a recent count.
+
+        Without such a count the result is empty, so that old values cannot hide or cause an alert.
+        """
         if self._clock() >= self._expires:
             if self._counting is None or self._counting.done():
                 self._counting = asyncio.create_task(self._count(), name="count replication queues")

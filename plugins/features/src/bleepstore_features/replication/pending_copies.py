@@ -17,7 +17,7 @@ log = logging.getLogger("bleepstore.replication")
 
 
 async def wait_for_copies(services: Services, bucket: BucketRecord) -> None:
-    """It does not wait for failed versions, or for targets that do not work."""
+    """Wait for the copies of a bucket, except for failed versions and targets that do not work."""
     reads = services.metadata.replication
     deadline = monotonic() + TIMEOUT
     while reads is not None and await _is_copying(reads, bucket.id):

@@ -87,7 +87,7 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
         return (self.task(lazy("bleepstore_features.replication.task.run_senders")),)
 
     async def wait_for_work(self, services: Services) -> None:
-        """The engine counts the targets. That is faster than a search in all buckets."""
+        # The engine counts the targets. That is faster than a search in all buckets.
         services.report(self.name, "no rules")
         while not await _has_targets(services):  # noqa: ASYNC110 - other processes add rules
             await asyncio.sleep(IDLE_INTERVAL)

@@ -45,7 +45,10 @@ async def replication_problems(services: Services, reads: ReplicationReads) -> S
 
 
 def record_unsupported(services: Services, owner: str) -> None:
-    """Nothing mends such a version, so it is a loss. The text is the same for all versions of an account."""
+    """Record the problem that a version with SSE-C cannot be copied.
+
+    It is a loss, because nothing repairs it. The text is the same for all versions of an account.
+    """
     account = account_name(services, owner)
     services.problems.record(
         Problem(
@@ -61,7 +64,7 @@ def record_unsupported(services: Services, owner: str) -> None:
 
 
 def record_incomplete(services: Services, target: str) -> None:
-    """``target``: the name of a configured target."""
+    """Record the problem that the configured target with this name lacks copies."""
     services.problems.record(
         Problem(
             kind="replica-incomplete",

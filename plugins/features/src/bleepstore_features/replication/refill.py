@@ -84,7 +84,10 @@ class TargetExpiry:
             return LifecycleRules(()) if error.status in (404, 501) else None
 
     async def _last_expired(self, key: str) -> int:
-        """Only the oldest versions count: without a newer delete marker, an older copy would be visible."""
+        """The seq up to which the copies of a key have expired at the target, or 0.
+
+        Only the oldest versions count: without a newer delete marker, an older copy would be visible.
+        """
         now = self._copies.services.clock()
         last = 0
         versions = await self._versions(key)
@@ -99,7 +102,10 @@ class TargetExpiry:
         return last
 
     def _removal(self, version: Version, successor: int | None, newer: int) -> int | None:
-        """When the target deletes a copy permanently. ``successor``: the date of the next version."""
+        """The time at which the target deletes a copy permanently.
+
+        ``successor`` is the date of the next version.
+        """
         if self._rules is None:
             return version.modified + self._copies.destination.day
         expiration = self._rules.expiration(version)
@@ -140,7 +146,10 @@ class Comparison:
         self._queued = self._expired = 0
 
     async def run(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
-        """Raises ClientError and the errors of the engine."""
+        """Compare a bucket with its target, and queue the lost versions.
+
+        Raises ClientError and the errors of the engine.
+        """
         prefixes = [rule.prefix for rule in rules.by_target[copies.target.target]]
         request = CheckRequest(common_prefix(prefixes))
         expiry = TargetExpiry(copies)

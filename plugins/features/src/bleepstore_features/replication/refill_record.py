@@ -35,7 +35,7 @@ async def read_refill(services: Services, target: TargetState) -> Refill | None:
 
 
 async def write_refill(services: Services, target: TargetState, refill: Refill | None) -> None:
-    """``None`` deletes the record. Raises the errors of the engine."""
+    """Store the record of a refill, or delete it for ``None``. Raises the errors of the engine."""
     await services.metadata.apply(
         PutBucketDocument(
             **services.stamp(),

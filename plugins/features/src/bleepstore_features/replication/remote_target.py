@@ -55,7 +55,7 @@ class TargetKeys:
         self._expires = 0.0
 
     async def current(self) -> Keys:
-        """Raises ClientError NO_CREDENTIALS, which is temporary."""
+        """The keys for the next request. Raises ClientError NO_CREDENTIALS, which is temporary."""
         target = self._target
         if target.secret_key:
             return Keys(target.access_key, target.secret_key, target.session_token)
@@ -73,12 +73,18 @@ class TargetKeys:
         self._expires = monotonic() + KEEP if has_keys else 0.0
 
     def forget(self) -> None:
-        """The target has refused the keys. The chain starts again, because it reads files only once."""
+        """Forget keys that the target has refused.
+
+        The chain starts again, because it reads files only once.
+        """
         self._chain = None
         self._expires = 0.0
 
     def _ask_chain(self) -> Keys:
-        """Runs in a thread, because the chain may start a process or send requests."""
+        """Get keys from botocore's credential chain.
+
+        Runs in a thread, because the chain may start a process or send requests.
+        """
         from botocore.session import Session
 
         try:
@@ -146,7 +152,7 @@ class RemoteTarget:
         self._retry_at = 0.0
 
     def client(self) -> Client:
-        """Raises ClientError."""
+        """The client for the target, which is created at first use. Raises ClientError."""
         if self._client is None:
             target = self._settings.targets[self._name]
             try:
@@ -163,7 +169,7 @@ class RemoteTarget:
         return self._client
 
     def is_current(self, client: Client) -> bool:
-        """``False`` if the client was replaced. Its last user must close it."""
+        """Whether a client has not been replaced. The last user of a replaced client must close it."""
         return client is self._client
 
     async def identity(self, probe: Callable[[Client], Awaitable[str]], max_age: float) -> str:
@@ -203,7 +209,7 @@ class RemoteTarget:
         return error is self._failure
 
     def doubt(self) -> None:
-        """A request has failed. The next one is a probe."""
+        """Make the next request a probe, after a request has failed."""
         self._identity = None
 
     def retry_now(self) -> None:

@@ -57,12 +57,15 @@ log = logging.getLogger("bleepstore.replication")
 
 
 class ReplicaWatch:
-    """It runs next to the senders."""
+    """Probes the targets for lost copies. It runs next to the senders."""
 
     def __init__(
         self, services: Services, reads: ReplicationReads, suspects: set[tuple[int, str]], interval: float
     ) -> None:
-        """It adds to ``suspects`` the targets that their senders must probe: only these store a state."""
+        """Create a watch that adds targets to ``suspects`` if their senders must probe them.
+
+        Only the senders store the state of a target.
+        """
         self._suspects = suspects
         self._interval = interval
         self._services = services
@@ -81,7 +84,7 @@ class ReplicaWatch:
             all_witnesses(self._services).clear()  # another node sends now
 
     async def _watch(self, name: str | None) -> None:
-        """``name`` names a target on another server. ``None`` stands for all buckets of this server."""
+        """Watch the target ``name`` on another server, or for ``None`` all target buckets of this server."""
         while True:
             await asyncio.sleep(self._interval)
             begun = monotonic()
@@ -101,7 +104,7 @@ class ReplicaWatch:
                 report_crash(self._services, "replication", error, ran=ran, delay=self._interval, per="store")
 
     async def _local_round(self, targets: Sequence[TargetState]) -> None:
-        """It also ends the refills of all targets."""
+        """Check the targets on this server, and end the finished refills of all targets."""
         services = self._services
         metadata = self._services.metadata
         configured = replication_settings(services.settings).targets
@@ -133,7 +136,7 @@ class ReplicaWatch:
             self._suspects.add((target.bucket, target.target))
 
     async def _remote_round(self, targets: Sequence[TargetState]) -> None:
-        """The targets have the same name, and share one probe of the bucket."""
+        """Check targets that have the same name. They share one probe of the bucket."""
         working = [target for target in targets if target.state == WORKING]
         usable: list[tuple[BucketRecord, TargetState]] = []
         destination = None
@@ -161,7 +164,7 @@ class ReplicaWatch:
     async def _examine_all(
         self, destination: Destination, usable: Sequence[tuple[BucketRecord, TargetState]]
     ) -> None:
-        """First all probes, because a comparison can take hours."""
+        # All probes come first, because a comparison can take hours.
         settled = []
         for bucket, target in usable:
             if destination.identity and target.identity not in ("", destination.identity):

@@ -138,7 +138,10 @@ class Sender:
 
     @contextlib.contextmanager
     def _halting(self) -> Iterator[None]:
-        """A failed probe halts the sender. After an error of the metadata, the next wake tries again."""
+        """Halt the sender if a probe in the block fails.
+
+        After a metadata error, the next wake tries again.
+        """
         try:
             yield
         except ClientError as error:
@@ -182,7 +185,7 @@ class Sender:
                     await asyncio.sleep(DAMAGE_DELAY)
 
     async def _walk_step(self) -> bool:
-        """Returns whether more keys follow."""
+        """Queue the existing versions of the next keys. Returns whether more keys follow."""
         services = self._services
         target = self._target
         async with self._walk_turn:
@@ -276,7 +279,7 @@ class Sender:
                     self._after[state] = key
                     task = self._tasks.create_task(self._send_in_slot(destination, key))
                     held = slots.pop_all()
-                    task.add_done_callback(lambda _: held.close())  # also if it is cancelled before it begins
+                    task.add_done_callback(lambda _: held.close())  # even if it is cancelled before it begins
                     return task
         return None
 
@@ -322,7 +325,10 @@ class Sender:
             self._has_work.set()
 
     async def _answered(self) -> None:
-        """The target has accepted a version, or has refused it for a reason that concerns no others."""
+        """Record that the target works.
+
+        It has accepted a version, or has refused it for a reason that concerns no others.
+        """
         if self._link.state != WORKING and self._pacing.halt is None:
             if self._link.state == REFUSING:
                 self._link.probe_soon()

@@ -34,7 +34,7 @@ class TargetLink:
         self.identity = target.identity
         """See :attr:`Destination.identity`."""
         self.remote = remote_target(services, target.target)
-        """``None`` for a bucket of this server. Each source probes it, because their rights differ."""
+        """``None`` for a bucket of this server. Each source probes it, because their permissions differ."""
         self._services = services
         self._target = target
         self._destination: Destination | None = None
@@ -73,7 +73,10 @@ class TargetLink:
             return destination
 
     async def _begin_refill(self) -> None:
-        """If the target has a new bucket, record that before the walk that fills it begins."""
+        """Record that the target has a new bucket, if it had one before.
+
+        This must precede the walk that fills the bucket.
+        """
         if self.identity:
             log.warning("%s has a new bucket, and gets all versions again", self.name)
             refill = Refill(self._services.clock(), needs_comparison=False)
@@ -105,12 +108,12 @@ class TargetLink:
         return self.remote.delay if self.remote is not None and self.remote.is_failure(error) else None
 
     async def release(self, destination: Destination) -> None:
-        """Call this after using a destination. The last connections of a replaced client are closed."""
+        """End the use of a destination. If its client was replaced, close the last connections."""
         if self.remote is not None and not self.remote.is_current(destination.client):
             await destination.aclose()
 
     def disconnect(self) -> None:
-        """The next request will be a probe."""
+        """Drop the destination, so that the next request is a probe."""
         if self._destination is not None:
             self.probe_soon()
         self._destination = None
@@ -136,7 +139,10 @@ class TargetLink:
             self._log_failure(state, text, is_shared=is_shared)
 
     def _log_failure(self, state: str, text: str, *, is_shared: bool) -> None:
-        """``is_shared``: all buckets with this target get the error, and only the first one logs it."""
+        """Log a failure.
+
+        With ``is_shared``, all buckets with this target get the error, and only the first one logs it.
+        """
         if self.remote is not None:
             if is_shared and self.remote.logged_state == state:
                 return

@@ -31,7 +31,7 @@ LATE = 5000
 
 class Pacing:
     def __init__(self, retry_interval: float) -> None:
-        """``retry_interval``: in seconds."""
+        # The interval is in seconds.
         self.halt: Exception | None = None
         """An error of the whole target. While it is set, no further version is sent."""
         self._retry_interval = retry_interval
@@ -64,7 +64,7 @@ class Pacing:
         self._delayed_keys[key] = monotonic() + backoff.next_delay(), backoff
 
     def failed(self, queued: QueuedVersion, error: Exception, state: str) -> None:
-        """``state``: the state of the target."""
+        """Record that a version failed while its target had this ``state``."""
         if isinstance(error, DiskUnavailable):  # the target works, and so do the keys on other disks
             self.delay_key(queued.key)
             return
@@ -98,7 +98,10 @@ class CatchUp:
         self._begun = self._last_late = 0
 
     def includes(self, queued: QueuedVersion, now: int) -> bool:
-        """Call it for each version that is sent. Changes of tags and locks have no age."""
+        """Whether a version is late, and was waiting when the sender fell behind.
+
+        Call this for each version that is sent. Changes of tags and locks have no age.
+        """
         if now - queued.modified < LATE or not queued.work & DATA:
             return False
         if now - self._last_late >= LATE:

@@ -43,7 +43,6 @@ class ReplicationTarget:
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
         try:
             parts = urlsplit(self.url)
             is_valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
@@ -95,7 +94,6 @@ class ReplicationSettings(SectionWithBuckets):
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
         if not 1 <= self.parallel <= 256:
             raise ValueError(f"parallel: expected 1 to 256, found {self.parallel}")
         if self.retry_interval < 100:

@@ -77,7 +77,10 @@ async def rule_statuses(metadata: MetadataEngine, bucket: int, name: str, now: i
 
 
 def _by_rule(rules: Sequence[ParsedReplicationRule], backlogs: Sequence[Backlog]) -> dict[str, list[Backlog]]:
-    """Versions that a replaced rule has queued are counted for the first rule with the same target."""
+    """Group the backlogs by rule id.
+
+    Versions that a replaced rule has queued are counted for the first rule with the same target.
+    """
     by_rule: dict[str, list[Backlog]] = {rule.id: [] for rule in rules}
     existing = {(rule.target, rule.id) for rule in rules}
     first = {rule.target: rule.id for rule in reversed(rules)}

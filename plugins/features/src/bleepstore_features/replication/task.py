@@ -107,7 +107,7 @@ async def _start(
 
 
 async def _run(services: Services, sender: Sender, target: TargetState, owner: str) -> None:
-    """An error of one sender does not stop the others."""
+    """Run a sender and report its errors, so that they do not stop the other senders."""
     ACCOUNT.set(owner)
     begun = monotonic()
     try:

@@ -40,7 +40,7 @@ class VersionChanges:
     """The changes of one version."""
 
     def __init__(self, services: Services, destination: Destination, record: ObjectRecord, copy: str) -> None:
-        """``copy``: the version id at the target."""
+        """Prepare to update the copy of ``record``, whose version id at the target is ``copy``."""
         self._services = services
         self._destination = destination
         self._record = record
@@ -75,7 +75,7 @@ class VersionChanges:
             await self._request("PUT", "tagging", tagging(stored))
 
     async def _acl(self) -> None:
-        """Grants to the owner become grants to the owner of the copy."""
+        """Send the ACL. Grants to the owner become grants to the owner of the copy."""
         query = {"acl": "", "versionId": self._copy}
         existing, _ = await self._destination.document("GET", self._record.key, query)
         owner = existing.findtext("{*}Owner/{*}ID") or ""
@@ -98,7 +98,10 @@ class VersionChanges:
         )
 
     async def _retention(self) -> None:
-        """The bypass is requested only if it is needed, to shorten or remove a retention."""
+        """Send the retention.
+
+        The bypass is requested only if it is needed, to shorten or remove a retention.
+        """
         lock = await self._services.metadata.lock(self._record) or Lock()
         retention = shapes.Retention()
         if lock.until is not None and lock.until > self._services.clock():
@@ -115,7 +118,9 @@ class VersionChanges:
         await self._request("PUT", "legal-hold", shapes.LegalHold(status="ON" if lock.hold else "OFF"))
 
     async def send_annotations(self) -> None:
-        """The target must be a BleepStore: ignoring ``?annotation`` would overwrite or delete the object.
+        """Send the annotations.
+
+        The target must be a BleepStore: ignoring ``?annotation`` would overwrite or delete the object.
 
         Raises ClientError, StorageFault.
         """
@@ -153,7 +158,10 @@ class VersionChanges:
                 await self._annotate("PUT", named, text)
 
     async def _annotate(self, method: str, query: dict[str, str], text: bytes = b"") -> None:
-        """The bypass is requested only if it is needed, for a copy with a retention."""
+        """Put or delete an annotation.
+
+        The bypass is requested only if it is needed, for a copy with a retention.
+        """
         try:
             await self._destination.send(method, self._record.key, query, body=text)
         except ClientError as error:

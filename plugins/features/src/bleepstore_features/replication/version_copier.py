@@ -77,7 +77,10 @@ class VersionCopier:
         self._without_reasons_until = 0.0
 
     async def copy(self, destination: Destination, queued: QueuedVersion) -> bool:
-        """Returns whether the target was asked. Raises ClientError, StorageFault and the engine's errors."""
+        """Do the queued work for a version.
+
+        Returns whether the target was asked. Raises ClientError, StorageFault and the engine's errors.
+        """
         metadata = self._services.metadata
         name = self._target.target
         document = await metadata.bucket_document(self._target.bucket, REPLICATION)
@@ -124,7 +127,10 @@ class VersionCopier:
         await self._record_failure(queued, FAILED, message(error), reason)
 
     async def _record_failure(self, queued: QueuedVersion, state: str, error: str, reason: str) -> None:
-        """The reason raises the feature level of a cluster, so it is stored only if an event needs it."""
+        """Record that a version was not copied.
+
+        The reason raises the feature level of a cluster, so it is stored only if an event needs it.
+        """
         bucket = await self._services.metadata.bucket(self._target.bucket_name)
         is_followed = bucket is not None and NOTIFICATION in bucket.documents
         if not is_followed or queued.state != PENDING or monotonic() < self._without_reasons_until:

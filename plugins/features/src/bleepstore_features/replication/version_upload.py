@@ -186,7 +186,7 @@ def object_headers(
 
 
 def source_header(record: ObjectRecord, version: str) -> dict[str, str]:
-    """The header with :data:`SOURCE_VERSION`, unless the user metadata leaves no room for it."""
+    """The header with :data:`SOURCE_VERSION`, unless the user metadata leaves no space for it."""
     headers = metadata_headers(record.properties.attributes.metadata)
     marker = {META + SOURCE_VERSION: version}
     size = sum(len(name) + len(value) for name, value in (headers | marker).items())
@@ -194,7 +194,10 @@ def source_header(record: ObjectRecord, version: str) -> dict[str, str]:
 
 
 def lock_headers(lock: Lock | None, now: int) -> dict[str, str]:
-    """A retention that has ended is left out, because servers refuse it."""
+    """The object lock headers for a copy.
+
+    A retention that has ended is left out, because servers refuse it.
+    """
     headers = {}
     if lock is not None and lock.mode is not None and lock.until is not None and lock.until > now:
         headers["x-amz-object-lock-mode"] = lock.mode

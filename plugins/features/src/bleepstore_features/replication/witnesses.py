@@ -40,14 +40,14 @@ class Witnesses:
         self._replacements = 0
 
     async def load(self) -> None:
-        """Call this before the first copy of this process."""
+        """Load the last copies from the ledger. Call this before the first copy of this process."""
         async with self._loading:
             if not self._is_loaded:
                 self._due = [*await self._reads.last_copies(*self._place, before=_AFTER_ALL)]
                 self._is_loaded = True
 
     def add(self, copy: LedgerEntry) -> None:
-        """The target has just stored a copy."""
+        """Note a copy that the target has just stored."""
         now = monotonic()
         if self._last is not None and now - self._last[0] >= MIN_GAP:
             self._before_gaps.append((now - self._last[0], self._last[1]))
@@ -76,7 +76,7 @@ class Witnesses:
         return await self._reads.last_copies(*self._place, before=seq)
 
     def clear(self) -> None:
-        """The target is being filled, and its new copies become the witnesses."""
+        """Forget all witnesses. The target is being filled, and its new copies become the witnesses."""
         self._due = []
         self._before_gaps = []
         self._last = None

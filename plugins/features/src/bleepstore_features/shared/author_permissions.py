@@ -1,7 +1,7 @@
-"""The rights of a client that configures replication, reports or logs.
+"""The permissions of a client that configures replication, reports or logs.
 
-The server does this work with its own rights. So the author of the configuration must be allowed to do all of
-it, for every key that it can touch. See ``specs/delegation.md``.
+The server does this work with its own permissions. So the author of the configuration must be allowed to do
+all of it, for every key that it can touch. See ``specs/delegation.md``.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _BY_ACL = {
 
 
 def with_versions(*actions: str) -> list[str]:
-    """These actions, and those for the same access to an older version."""
+    """The given actions, and those for the same access to an older version."""
     return [*actions, *(OF_VERSIONS[action] for action in actions if action in OF_VERSIONS)]
 
 
@@ -57,7 +57,7 @@ class Author:
     async def require_listing(
         self, bucket: BucketRecord, prefix: str, *, versions: bool, needs_allow: bool = True
     ) -> None:
-        """Require the right to list the keys with a prefix, and with ``versions`` also their versions."""
+        """Require the permission to list the keys with a prefix, and with ``versions`` their versions."""
         for action in ("s3:ListBucket", "s3:ListBucketVersions")[: 1 + versions]:
             access = self._access(bucket, action)
             access.facts = {"s3:prefix": prefix}
@@ -128,7 +128,7 @@ async def check_destination(
     suffix_bytes: int = 0,
     encryption: Encryption | None = None,
 ) -> None:
-    """Check the bucket of a report, and the rights to write ``key`` into it.
+    """Check the bucket of a report, and the permissions to write ``key`` into it.
 
     With ``suffix_bytes``, ``key`` is the prefix of keys that are up to this much longer. ``owner``: the
     number of the account that must own the bucket. A number that no account has, as in AWS's examples, is

@@ -114,7 +114,7 @@ class DailySchedule(ABC, Generic[C]):
         )
 
     def trigger(self) -> object:
-        """A round begins when this value changes."""
+        """A value whose change begins a round."""
         return self.services.clock() // DAY
 
     async def run(self) -> None:
@@ -153,7 +153,10 @@ class DailySchedule(ABC, Generic[C]):
         return written
 
     async def _write_account(self, buckets: Sequence[BucketRecord], all_due: set[tuple[int, str]]) -> int:
-        """Returns the number of written reports. Adds the ids of the due reports to ``all_due``."""
+        """Write the due reports of one account.
+
+        Returns the number of written reports. Adds the ids of the due reports to ``all_due``.
+        """
         ACCOUNT.set(buckets[0].owner)
         written = 0
         for bucket in buckets:

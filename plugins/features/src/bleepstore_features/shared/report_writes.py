@@ -61,7 +61,9 @@ async def put_report(
     acl: bytes | None = None,
     encryption: Encryption | None = None,
 ) -> Committed:
-    """Raises the errors of :func:`authorize_report` and of ``ObjectStore.put``.
+    """Authorize and write a report.
+
+    Raises the errors of :func:`authorize_report` and of ``ObjectStore.put``.
 
     If a served folder refuses the file, that is an AccessDenied: it is no outage of other destinations.
     """

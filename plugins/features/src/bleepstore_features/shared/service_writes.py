@@ -26,7 +26,7 @@ _PUT = "s3:PutObject"
 async def report_facts(
     services: Services, destination: BucketRecord, acl: bytes | None, encryption: Encryption | None
 ) -> dict[str, str | None]:
-    """``Access.facts`` for a report or log with this ACL and this requested encryption."""
+    """The value of ``Access.facts`` for a report or log with this ACL and this requested encryption."""
     with suppress(S3Error, StorageFault):  # the write reports these errors
         encryption = await services.objects.choose_encryption(destination, encryption)
     if encryption is None and services.settings.storage.encrypted_at_rest:

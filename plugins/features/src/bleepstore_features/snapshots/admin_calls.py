@@ -1,4 +1,4 @@
-"""The admin calls for snapshots and forks. They need rights for the bucket, and no administrator."""
+"""The admin calls for snapshots and forks. They need permissions for the bucket, and no administrator."""
 
 from __future__ import annotations
 

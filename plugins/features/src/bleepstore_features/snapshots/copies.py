@@ -31,13 +31,19 @@ def is_snapshot_name(text: str) -> bool:
 
 
 def is_fork_of(fork: BucketCopy, source: BucketRecord) -> bool:
-    """Ids grow, so this excludes the forks of an earlier bucket with the same name."""
+    """Whether a fork was made from this bucket.
+
+    Ids grow, so this excludes the forks of an earlier bucket with the same name.
+    """
     bucket = fork.bucket
     return fork.origin.source == source.name and bucket.owner == source.owner and bucket.id > source.id
 
 
 def copy_reads(services: Services) -> CopyReads:
-    """Raises S3Error NotImplemented if the store cannot have snapshots and forks."""
+    """The engine's reads for bucket copies.
+
+    Raises S3Error NotImplemented if the store cannot have snapshots and forks.
+    """
     if services.objects.is_watched:
         raise S3Error("NotImplemented", "A served folder has no snapshots and no forks.")
     if not services.objects.keeps_versions:
@@ -57,7 +63,10 @@ async def find_snapshot(services: Services, bucket: BucketRecord, name: str) -> 
 
 
 async def ready_snapshot(services: Services, bucket: BucketRecord, name: str) -> BucketCopy:
-    """Raises S3Error NoSuchSnapshot, and ServiceUnavailable for an unfinished one, so that SDKs try again."""
+    """Find a finished snapshot.
+
+    Raises S3Error NoSuchSnapshot, and ServiceUnavailable for an unfinished one, so that SDKs try again.
+    """
     snapshot = await find_snapshot(services, bucket, name)
     if snapshot.state != "ready":
         raise S3Error("ServiceUnavailable", f"The snapshot {name} is still being copied. Try again later.")
@@ -97,7 +106,7 @@ async def add_fork(
 
 
 async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
-    """Raises Refused if the name is taken, and S3Error for other refusals."""
+    """Begin a copy. Raises Refused if the name is taken, and S3Error for other refusals."""
     try:
         return await begin_copy(x.services, owner, command)
     except Refused as refused:
@@ -109,7 +118,10 @@ async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
 
 
 async def _continue(services: Services, target: int, seconds: float) -> BucketCopy:
-    """The kernel's task does the rest. Raises MetadataFull after it has dropped the copy."""
+    """Copy rows for about ``seconds``, and return the state of the copy.
+
+    The kernel's task does the rest. Raises MetadataFull after it has dropped the copy.
+    """
     try:
         with suppress(MetadataBusy, Refused):  # the state below shows whether it was dropped
             await copy_rows(services, target, seconds)

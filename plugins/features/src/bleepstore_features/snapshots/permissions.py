@@ -1,4 +1,4 @@
-"""The rights for forks. ``bleepstore.admin.bucket_permissions`` has those for snapshots."""
+"""The permissions for forks. ``bleepstore.admin.bucket_permissions`` has those for snapshots."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _DELETIONS = ("s3:DeleteObject", "s3:DeleteObjectVersion")
 async def authorize_fork(
     x: Exchange, source: BucketRecord, name: str, *, of_snapshot: bool
 ) -> Mapping[str, bytes]:
-    """Require the rights to create the bucket, and to list and read all of the source. Raises S3Error.
+    """Require the permissions to create the bucket, and to list and read all of the source. Raises S3Error.
 
     Writing to the new bucket needs no allow, but a deny refuses it.
     Returns the documents that a new bucket of this account must get.
@@ -65,7 +65,7 @@ async def authorize_fork(
 
 
 async def authorize_emptying(x: Exchange, bucket: BucketRecord) -> None:
-    """Require the right to delete all objects and versions. Raises S3Error AccessDenied."""
+    """Require the permission to delete all objects and versions. Raises S3Error AccessDenied."""
     work = "Deleting a fork with its objects"
     await _require_all_keys(implied_request(x, "DeleteObject"), bucket, _DELETIONS, work)
 
@@ -76,7 +76,7 @@ async def _require_all_keys(x: Exchange, bucket: BucketRecord, actions: Iterable
 
 
 def _all_keys(x: Exchange, bucket: BucketRecord, action: str) -> Access:
-    """A deny that could apply to any object refuses this access."""
+    """An access to all keys of a bucket. A deny that could apply to any object refuses it."""
     permission = _of_owner(action)
     return Access(
         identity=x.identity, permission=permission, bucket=bucket, exchange=x, key="*", key_prefix=""

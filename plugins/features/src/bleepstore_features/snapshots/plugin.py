@@ -62,7 +62,7 @@ class SnapshotsPlugin(Feature):
 
 
 async def _bucket_headers(x: Exchange) -> dict[str, str]:
-    """Every bucket can have snapshots. Only the owner's account learns the source of a fork."""
+    # Every bucket can have snapshots. Only the owner's account learns the source of a fork.
     headers = {ENABLE: "true"}
     bucket = x.loaded_bucket
     account = x.identity.account

@@ -87,7 +87,10 @@ async def _load_object(x: Exchange, snapshot: BucketCopy) -> None:
 
 
 def _without_grants(record: ObjectRecord, owner: str) -> ObjectRecord:
-    """The bucket's owner cannot revoke an ACL in a snapshot, so only other accounts' objects keep it."""
+    """The record without its ACL, unless another account owns the object.
+
+    The bucket's owner cannot revoke an ACL in a snapshot.
+    """
     properties = record.properties
     if properties.acl is None or properties.owner != owner:
         return record
@@ -95,7 +98,10 @@ def _without_grants(record: ObjectRecord, owner: str) -> ObjectRecord:
 
 
 async def _get(snapshot: BucketCopy, x: Exchange) -> Reply:
-    """The kernel's handler would read the live object if the bytes are gone, for example after a rekey."""
+    """Read an object from a snapshot.
+
+    The kernel's handler would read the live object if the bytes are gone, for example after a rekey.
+    """
     for _ in range(MAX_ATTEMPTS):
         try:
             return await get_loaded(x)

@@ -60,7 +60,10 @@ _ONLY_FORKS = "The bucket is not empty. Only a fork can be deleted together with
 
 
 async def authorize_request(x: Exchange, names: Set[str]) -> Handler | None:
-    """See :class:`bleepstore.s3.endpoints.SnapshotApi`."""
+    """Authorize a request with headers for snapshots or forks, and return its handler.
+
+    See :class:`bleepstore.s3.endpoints.SnapshotApi`.
+    """
     operation = x.operation.name
     selecting = frozenset(names - {ENABLE} if operation == "CreateBucket" else names)
     prepare = _REQUESTS.get((operation, selecting))
@@ -135,7 +138,7 @@ async def _list_snapshots(x: Exchange) -> Handler:
 
 
 def _entry(snapshot: BucketCopy) -> str:
-    """``VERSION; name=NAME``, or only the version if the client gave no name."""
+    """Format a snapshot as ``VERSION; name=NAME``, or only as its version if the client gave no name."""
     name = snapshot.origin.label or snapshot.origin.name
     version = snapshot.origin.version
     return version if name == version else f"{version}; name={name}"
@@ -179,7 +182,10 @@ async def _add_fork(x: Exchange) -> Handler:
 
 
 def _check_settings(x: Exchange, configuration: CreateBucketConfiguration, region: str) -> None:
-    """A fork has the region of its source, and takes no settings from the request. Raises S3Error."""
+    """Check the settings in a request for a fork.
+
+    A fork has the region of its source, and takes no settings from the request. Raises S3Error.
+    """
     assert x.identity.account is not None
     reject_unsupported_headers(x.headers, x.services.settings)
     check_namespace(x, x.identity.account, region)

@@ -108,7 +108,10 @@ async def undo(call: Call) -> Json:
 
 
 async def checked_arguments(call: Call) -> tuple[str, bool]:
-    """``prefix`` and ``dry_run``. Raises AdminError, also if the caller may not list the prefix."""
+    """Read ``prefix`` and ``dry_run``.
+
+    Raises AdminError if one is invalid, or if the caller may not list the prefix.
+    """
     prefix = call.content["prefix"]
     dry_run = call.content["dry_run"]
     if not isinstance(prefix, str) or not isinstance(dry_run, bool):
@@ -163,7 +166,7 @@ def _time(call: Call, bucket: BucketRecord, text: object, name: str) -> int:
 
 
 def check_quota(planned: Changes, beginning: str = "The") -> None:
-    """Raises AdminError QuotaExceeded if a quota does not suffice."""
+    """Check that the quotas suffice for the planned changes. Raises AdminError QuotaExceeded."""
     counts = ((planned.missing_objects, "object"), (planned.missing_bytes, "byte"))
     parts = [f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in counts if count > 0]
     if parts:
@@ -172,7 +175,7 @@ def check_quota(planned: Changes, beginning: str = "The") -> None:
 
 
 def precise(milliseconds: int) -> str:
-    """``2026-01-02T03:04:05.678Z``."""
+    """Format a time with milliseconds: ``2026-01-02T03:04:05.678Z``."""
     moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=milliseconds)
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 

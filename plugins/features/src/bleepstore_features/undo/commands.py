@@ -89,7 +89,10 @@ def run(options: Namespace) -> int:
 
 
 def _bucket_and_snapshot(source: str, options: Namespace) -> tuple[str, str | None]:
-    """The snapshot is ``None`` for an undo to a time. Raises CommandFailed unless there is one goal."""
+    """Read the bucket and the snapshot from the options.
+
+    The snapshot is ``None`` for an undo to a time. Raises CommandFailed unless there is one goal.
+    """
     bucket, has_snapshot, snapshot = source.partition("@")
     goals = {"--to": options.to, "--at": options.at, "--snapshot": options.snapshot}
     given = [f"{option} {value}" for option, value in goals.items() if value is not None]

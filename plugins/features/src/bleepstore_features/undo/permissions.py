@@ -20,7 +20,9 @@ DELETE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Scope.BUC
 
 
 class UndoPermissions:
-    """``snapshot``: the hidden bucket from which objects are restored, instead of older versions.
+    """Decides which changes of an undo the caller may make.
+
+    ``snapshot`` is the hidden bucket from which objects are restored, instead of older versions.
 
     Without ``has_versions``, only another undo brings a replaced object back, so the caller must own it.
     """
@@ -84,7 +86,10 @@ async def _would_own(x: Exchange, bucket: BucketRecord, record: ObjectRecord) ->
 
 
 async def _may_read_without_acl(x: Exchange, bucket: BucketRecord, source: ObjectRecord) -> bool:
-    """The owner cannot revoke an ACL in a snapshot, so it grants no read there."""
+    """Whether the caller's permission to read an object does not depend on its ACL.
+
+    The owner cannot revoke an ACL in a snapshot, so it grants no read there.
+    """
     if source.properties.acl is None:
         return True
     private = replace(source, properties=replace(source.properties, acl=None))

@@ -49,7 +49,10 @@ class SnapshotUndo(Undo):
         self._has_versions = False
 
     async def plan(self) -> Changes:
-        """This override also raises NeedsVersioning, and Stopped if the snapshot is removed."""
+        """Count the changes.
+
+        This override also raises NeedsVersioning, and Stopped if the snapshot is removed.
+        """
         metadata = self._services.metadata
         self._has_versions = await metadata.bucket_document(self._bucket.id, VERSIONING) == b"Enabled"
         return await super().plan()
@@ -110,16 +113,19 @@ class SnapshotUndo(Undo):
         await drop_rows(services, self._kept_in)
 
     def _counts_overhead(self, used: Usage) -> bool:
-        return True  # in every store that has snapshots, and also if the bucket is empty now
+        return True  # in every store that has snapshots, even if the bucket is empty now
 
     async def _passes(self) -> Sequence[Callable[[Difference], bool]]:
-        """If a quota limits the bucket, the changes that free space come first."""
+        """Divide the changes into passes.
+
+        If a quota limits the bucket, the changes that free space come first.
+        """
         if self._kept_in == self._bucket.id or not await self._services.metadata.quotas(self._bucket):
             return await super()._passes()
         return (lambda difference: not difference.needs_space, lambda difference: difference.needs_space)
 
     async def _differences(self) -> AsyncIterator[Difference]:
-        """Raises Stopped."""
+        """Yield the differences from the snapshot. Raises Stopped and NeedsVersioning."""
         async for difference in self._differences_from(self._snapshot):
             if difference.has_older_null and not self._has_versions:
                 raise NeedsVersioning(

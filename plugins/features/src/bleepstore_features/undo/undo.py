@@ -166,7 +166,7 @@ class Undo:
     async def run(self) -> None:
         """Change the objects, and count in ``done``. Call :meth:`plan` before.
 
-        Raises Stopped, also if the metadata engine is busy or unavailable, and its other errors.
+        Raises Stopped, which includes a busy or unavailable metadata engine, and the engine's other errors.
         """
         try:
             for is_due in await self._passes():
@@ -232,7 +232,10 @@ class Undo:
         )
 
     async def _apply(self, changes: list[ChangedKey]) -> None:
-        """Raises Stopped after all changes have ended, and the errors of the metadata engine."""
+        """Make changes concurrently, and count the results.
+
+        Raises Stopped after all changes have ended, and the errors of the metadata engine.
+        """
         if self._since_check >= BETWEEN_CHECKS:
             self._since_check = 0
             await self._wait_for_sinks()

@@ -15,7 +15,7 @@ LOCAL_LISTENERS = ("127.0.0.1", "::1", "localhost", "0.0.0.0", "::", "")
 
 
 async def list_website_hosts(call: Call) -> Json:
-    """ListWebsiteHosts: also for a bucket that has no website configuration yet."""
+    """ListWebsiteHosts: the hosts of a bucket, even if it has no website configuration yet."""
     from bleepstore_features.websites.local_hosts import local_host  # any admin call imports this module
 
     bucket, server = await call.bucket(), call.services.settings.server

@@ -18,7 +18,10 @@ _HOST = r"[A-Za-z0-9\[][!-~]{0,1023}"
 
 
 async def check(x: Exchange, website: WebsiteConfiguration) -> WebsiteConfiguration:
-    """Raises S3Error InvalidArgument, InvalidRequest, MalformedXML for a document that AWS would refuse."""
+    """Validate a website configuration.
+
+    Raises S3Error InvalidArgument, InvalidRequest, MalformedXML for a document that AWS would refuse.
+    """
     index = website.index_document
     error = website.error_document
     rules = website.routing_rules

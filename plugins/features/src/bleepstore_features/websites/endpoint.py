@@ -169,7 +169,7 @@ async def _load_bucket(x: Exchange, site: Site) -> None:
 
 
 async def _configuration(x: Exchange, name: str) -> WebsiteConfiguration:
-    """Raises S3Error NoSuchWebsiteConfiguration."""
+    """The website configuration of the bucket. Raises S3Error NoSuchWebsiteConfiguration."""
     document = await WEBSITE.stored(x)
     if document is None:
         raise S3Error("NoSuchWebsiteConfiguration", BucketName=name)

@@ -17,7 +17,7 @@ class WebsiteHosts(WebsiteApi):
     """On the host of a website, the whole path is a key, even ``/_bleepstore/...``."""
 
     def __init__(self, websites: Mapping[str, str], refusal: Callable[[], S3Error] | None = None) -> None:
-        """With ``refusal``, all requests to the hosts of ``websites`` get its error."""
+        # With `refusal`, all requests to the hosts of `websites` get its error.
         self.has_local_hosts = refusal is None
         self._refusal = refusal
         self._sites = {

@@ -33,7 +33,10 @@ _SIGNATURES = ("X-Amz-Signature", "Signature")
 
 
 async def is_for_website(x: Exchange, bucket: str) -> bool:
-    """Raises S3Error if the metadata cannot be read."""
+    """Whether a request is for the website, not for the S3 API.
+
+    Raises S3Error if the metadata cannot be read.
+    """
     try:
         return not await _is_for_api(x, bucket)
     except FAULTS as fault:

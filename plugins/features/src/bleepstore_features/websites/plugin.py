@@ -24,7 +24,7 @@ class WebsitesPlugin(Feature):
 class DisabledWebsites(DisabledFeature):
     @hookimpl
     def bleepstore_address_resolvers(self, context: Context) -> Iterable[AddressResolver]:
-        """The hosts refuse all requests. As ordinary hosts they would expose the S3 API and the admin API."""
+        # The hosts refuse all requests. As ordinary hosts they would expose the S3 API and the admin API.
         return _hosts(context, self.refusal)
 
 

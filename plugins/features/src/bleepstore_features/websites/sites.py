@@ -19,7 +19,7 @@ class Site(NamedTuple):
 
 
 def key_of(raw_path: str) -> str | None:
-    """The whole path is the key. Raises S3Error InvalidURI, KeyTooLongError."""
+    """Decode the whole path as a key. Raises S3Error InvalidURI, KeyTooLongError."""
     if not raw_path.startswith("/"):
         raise S3Error("InvalidURI", URI=raw_path)
     return decode_key(raw_path[1:])

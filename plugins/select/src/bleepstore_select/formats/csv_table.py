@@ -76,7 +76,7 @@ class CsvTable(Table):
         return header
 
     def _delimiter(self, start: bytes) -> bytes:
-        """If the request names a line end, the object may have any of them."""
+        """The record delimiter. If the request names a line end, the object may have any of them."""
         if self._options.record_delimiter not in LINE_ENDS:
             return self._options.record_delimiter.encode()
         return b"\r" if b"\n" not in start and b"\r" in start[:-1] else b"\n"

@@ -64,7 +64,10 @@ class ObjectFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
 class ParquetTable(Table):
     def __init__(self, database: DuckDBPyConnection, starts: range | None) -> None:
-        """``starts``: only row groups that begin at these offsets are read."""
+        """Read the names and types of the columns.
+
+        The query reads only the row groups that begin at the offsets in ``starts``.
+        """
         self._database = database
         self._starts = starts
         description = database.execute(f"SELECT * FROM read_parquet('{PATH}') LIMIT 0").description

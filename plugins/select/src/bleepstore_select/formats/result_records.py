@@ -10,7 +10,10 @@ from bleepstore_select.sql.typed_values import Value, as_json, as_text, bound, q
 
 
 def record_of_items(items: Sequence[tuple[str, Value]], output: Serialization, *, star: bool) -> str:
-    """JSON omits missing values. In CSV they are empty, but ``SELECT *`` adds no fields to a short record."""
+    """SQL for a result record with these items.
+
+    JSON omits missing values. In CSV they are empty, but ``SELECT *`` adds no fields to a short record.
+    """
     if output.format == "JSON":
         members = [f"{quoted(json.dumps(name, ensure_ascii=False) + ':')} || {_json(v)}" for name, v in items]
         return f"'{{' || concat_ws(',', {', '.join(members)}) || '}}'"
@@ -19,7 +22,7 @@ def record_of_items(items: Sequence[tuple[str, Value]], output: Serialization, *
 
 
 def record_of_json(sql: str, output: Serialization) -> str:
-    """``SELECT *`` of a JSON value. A value that is not an object is named ``_1``."""
+    """SQL for the record of ``SELECT *`` of a JSON value. A value that is not an object is named ``_1``."""
     is_object = f"json_type({sql}) = 'OBJECT'"
     if output.format == "JSON":
         other = f"""coalesce('{{"_1":' || json({sql}) || '}}', '{{}}')"""

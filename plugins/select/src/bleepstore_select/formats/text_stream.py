@@ -108,7 +108,7 @@ def without_lines(pieces: Iterator[bytes], count: int) -> Iterator[bytes]:
 
 
 def check_start(start: bytes) -> None:
-    """Raises QueryError with the cause if the object is not text in UTF-8."""
+    """Check that the object begins as text in UTF-8. Raises QueryError with the cause."""
     cause = next((cause for signature, cause in _SIGNATURES.items() if start.startswith(signature)), None)
     if cause is None and b"\0" in start[:4]:
         cause = "is binary or encoded as UTF-16: save it as UTF-8"
@@ -158,7 +158,7 @@ def _decompressed(pieces: Iterable[bytes], compression: str, channel: ServerChan
 
 
 def whole_records(pieces: Iterable[bytes], delimiter: bytes, limit: int) -> Iterator[bytes]:
-    """Blocks that end with a delimiter, except the last one."""
+    """Yield blocks that end with a delimiter, except the last one."""
     rest = b""
     for piece in pieces:
         data = rest + piece
@@ -174,7 +174,7 @@ def whole_records(pieces: Iterable[bytes], delimiter: bytes, limit: int) -> Iter
 
 
 def scanned_records(channel: ServerChannel, starts: range, delimiter: bytes, limit: int) -> Iterator[bytes]:
-    """Blocks with the records whose first byte is in ``starts``."""
+    """Yield blocks with the records whose first byte is in ``starts``."""
     if not starts:
         return
     offset = max(starts.start - len(delimiter), 0)

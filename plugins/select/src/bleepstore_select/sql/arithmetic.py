@@ -62,7 +62,7 @@ def _quotient(dividend: str, divisor: str) -> str:
 
 
 def total(name: str, value: Value) -> Value:
-    """``SUM``, ``AVG``, ``MIN`` or ``MAX``."""
+    """Translate the aggregate ``SUM``, ``AVG``, ``MIN`` or ``MAX``."""
     if name == "AVG" and value.type == "float":
         return Value(f"CAST(avg({value.sql}) AS VARCHAR)", "number")
     if name == "AVG":

@@ -163,7 +163,7 @@ class ExpressionParser:
         return tuple(steps)
 
     def _case(self, start: Token) -> Node:
-        """The arguments are pairs of condition and result, and then the result of ELSE."""
+        """Parse a CASE. The arguments are pairs of condition and result, and then the result of ELSE."""
         cursor = self._cursor
         arguments = []
         subject = None if cursor.peek().keyword == "WHEN" else self.expression()
@@ -207,7 +207,7 @@ class ExpressionParser:
         return Node("call", start.position, tuple(arguments), name)
 
     def _arguments(self, name: str) -> list[Node]:
-        """Keywords among the arguments become string literals."""
+        """Parse the arguments of a function. Keywords among them become string literals."""
         cursor = self._cursor
         first = cursor.peek()
         if first.keyword == ")":
@@ -232,7 +232,7 @@ class ExpressionParser:
         return arguments
 
     def _trim_arguments(self, first: Token) -> list[Node]:
-        """Side, characters and string."""
+        """Parse the arguments of TRIM: side, characters and string."""
         cursor = self._cursor
         side = Node("string", first.position, text="BOTH")
         if cursor.accept("LEADING", "TRAILING", "BOTH"):

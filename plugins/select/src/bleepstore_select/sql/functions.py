@@ -97,7 +97,10 @@ def _coalesce(arguments: Sequence[Value]) -> Value:
 
 
 def _null_if(first: Value, second: Value) -> Value:
-    """The result is never missing. As in AWS's example, a number is not equal to any text."""
+    """Translate NULLIF.
+
+    The result is never missing. As in AWS's example, a number is not equal to any text.
+    """
     types = {first.type, second.type}
     equal = "false" if "text" in types and types & set(NUMBERS) else compare(first, "=", second)
     sql = f"(CASE WHEN {equal} THEN NULL ELSE {first.sql} END)"
@@ -107,7 +110,7 @@ def _null_if(first: Value, second: Value) -> Value:
 
 
 def _substring(text: str, start: str, length: str | None = None) -> Value:
-    """Positions before 1 count for the length. DuckDB would count them from the end."""
+    """Translate SUBSTRING. Positions before 1 count for the length. DuckDB would count them from the end."""
     first = f"(CASE WHEN {start} < 1 THEN 1 ELSE {start} END)"
     if length is None:
         return Value(f"substring({text}, {first})", "text")

@@ -16,7 +16,7 @@ MAX_LIMIT = 2**62 - 1
 
 
 def parse(expression: str) -> Statement:
-    """Raises QueryError with the position."""
+    """Parse a SELECT statement. Raises QueryError with the position."""
     cursor = Cursor(expression)
     parser = ExpressionParser(cursor)
     cursor.expect("SELECT", "ParseUnsupportedSelect")

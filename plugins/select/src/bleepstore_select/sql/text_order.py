@@ -25,7 +25,10 @@ def text_columns(node: Node) -> Iterator[Node]:
 
 
 def note(column: Node, sample: Sequence[str], *, with_number: bool) -> str | None:
-    """``sample``: the first values of the column. ``None`` if text is probably the intended order."""
+    """A note that a column was compared as text, or ``None`` if that is probably intended.
+
+    ``sample`` has the first values of the column.
+    """
     values = [value.strip() for value in sample if value.strip()]
     numbers = [value for value in values if _is_number(value)]
     if values and not numbers and not with_number:

@@ -37,7 +37,7 @@ _CONSTANTS = {
 
 
 class Translator:
-    """All methods raise QueryError."""
+    """Translates a statement into DuckDB's SQL. All methods raise QueryError."""
 
     def __init__(self, statement: Statement, table: Table) -> None:
         self._statement = statement
@@ -143,7 +143,10 @@ class Translator:
                     self.notes[text] = None
 
     def _in_array(self, value: Value, array: Node) -> Value:
-        """``value IN s.tags``, ``IN s.tags[*]`` or ``IN s.items[*].name``; NULL without such an array."""
+        """Translate ``value IN s.tags``, ``IN s.tags[*]`` or ``IN s.items[*].name``.
+
+        The result is NULL without such an array.
+        """
         end = next((at for at, step in enumerate(array.path) if step.kind in _WILDCARDS), len(array.path))
         start = self._value(array._replace(path=array.path[:end]))
         steps = array.path[end:] or (Step("[*]"),)
@@ -187,7 +190,10 @@ class Translator:
         return value
 
     def _is_table(self, name: str) -> bool:
-        """If the table has no alias, the last name in the path after ``S3Object`` stands for the record."""
+        """Whether a name refers to the table.
+
+        If the table has no alias, the last name in the path after ``S3Object`` stands for the record.
+        """
         alias = self._statement.alias
         path = self._statement.source.path
         if alias is None and self._table.record is not None:
@@ -225,7 +231,10 @@ def _number(text: str) -> Value:
 
 
 def _decimal(node: Node, value: Value) -> Value:
-    """``CAST(value AS DECIMAL(precision, scale))``. As on AWS, the two numbers neither round nor limit."""
+    """Translate ``CAST(value AS DECIMAL(precision, scale))``.
+
+    As on AWS, the two numbers neither round nor limit.
+    """
     digits = node.arguments[1:]
     if len(digits) > 2 or not all(
         n.kind == "number" and n.text.isdecimal() and len(n.text) < 11 for n in digits

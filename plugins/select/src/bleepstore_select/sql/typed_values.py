@@ -55,14 +55,17 @@ def raised(error: QueryError) -> str:
 
 
 def bound(sql: str, body: Callable[[str], str]) -> str:
-    """``body(sql)``, but a long ``sql`` occurs only once: nested calls would grow exponentially."""
+    """The equivalent of ``body(sql)`` in which a long ``sql`` occurs only once.
+
+    Nested calls would otherwise grow exponentially.
+    """
     if len(sql) <= _MAX_REPEATED:
         return f"({body(sql)})"
     return f"list_transform([{sql}], lambda v: {body('v')})[1]"
 
 
 def bound_pair(left: Value, right: Value, body: Callable[[Value, Value], str]) -> str:
-    """:func:`bound` for two values."""
+    """The equivalent of :func:`bound` for two values."""
     left, right = (Value(as_text(v), "text") if v.type in ("json", "timestamp") else v for v in (left, right))
     if max(len(left.sql), len(right.sql)) <= _MAX_REPEATED:
         return f"({body(left, right)})"

@@ -18,7 +18,10 @@ _NAME = "bleepstore-kits"
 
 
 def register(metafunc: pytest.Metafunc) -> None:
-    """Call this for each test of a kit, in the method ``pytest_generate_tests`` of its class."""
+    """Register a test with the pytest plugin of the kits.
+
+    Call this for each test of a kit, in the method ``pytest_generate_tests`` of its class.
+    """
     plugins = metafunc.config.pluginmanager
     if not plugins.has_plugin(_NAME):
         plugins.register(_KitPlugin(metafunc.config), _NAME)

@@ -312,7 +312,7 @@ class NativeMemoryCopy(NativeMemoryStaged):
         super().__init__(backend, name, target)
 
     def _begin(self) -> None:
-        """There are no pieces."""
+        """Do nothing, because there are no pieces."""
 
     def _sealed(self) -> str:
         return self._upstream.source(self.source).etag
@@ -370,7 +370,7 @@ class NativeMemoryAssembly(NativeMemoryStaged):
         self.names = [part.blob.name for part in parts]
 
     def _begin(self) -> None:
-        """There are no pieces."""
+        """Do nothing, because there are no pieces."""
 
     def _pieces(self) -> list[bytes]:
         kept = self._upstream.parts_of(self.upload)

@@ -44,7 +44,10 @@ def _is_fixture(target: Any) -> bool:
 
 
 def _decorate_function(function: Function, use: NewUse) -> Function:
-    """The result is of the same kind, because test runners decide by the kind how they call a function."""
+    """Wrap a function in a use of the mock.
+
+    The result is of the same kind, because test runners decide by the kind how they call a function.
+    """
 
     def call(*arguments: Any, **options: Any) -> Any:
         __tracebackhide__ = True
@@ -77,7 +80,10 @@ def _decorate_function(function: Function, use: NewUse) -> Function:
 
 
 def _decorate_class(kind: Any, use: NewUse) -> None:
-    """Subclasses are decorated too, because they may add tests and replace the setup."""
+    """Make the tests of a class use the mock.
+
+    Subclasses are decorated too, because they may add tests and replace the setup.
+    """
     kind._mock_s3_use = staticmethod(use)  # a subclass with its own decorator replaces the options
     is_unittest = hasattr(kind, "setUp")  # a mixin need not inherit from TestCase
     inner = [
@@ -111,7 +117,10 @@ def _decorate_class(kind: Any, use: NewUse) -> None:
 
 
 def _cover_unittest_steps(kind: Any) -> None:
-    """A use lasts from ``setUp`` to the last cleanup of a test, and another one as long as the class."""
+    """Wrap setup and teardown of a unittest class.
+
+    A use lasts from ``setUp`` to the last cleanup of a test, and another one as long as the class.
+    """
     run = _Original(kind, "run")
     set_up_class = _Original(kind, "setUpClass")
 
@@ -154,7 +163,10 @@ def _cover_pytest_steps(kind: Any, scope: str) -> None:
 
 
 def _set_up_class(use: Use, step: Callable[[], None]) -> None:
-    """The tests of a class share their buckets only if the setup of the class has used S3."""
+    """Run the setup of a class.
+
+    The tests of a class share their buckets only if the setup of the class has used S3.
+    """
     step()
     use.keeps_state = use.has_used_s3()
 
@@ -174,7 +186,7 @@ class _Original:
         return self._own.__get__(*((None, owner) if inspect.isclass(owner) else (owner, type(owner))))
 
     def call_as_pytest(self, owner: Any, argument: Any) -> None:
-        """Call it, with the argument if it takes one."""
+        """Call the method, with the argument if it takes one."""
         method = self.of(owner)
         knows_nose = getattr(sys.modules.get("pytest"), "version_tuple", (8,)) < (8,)
         if method is None and knows_nose and self._name.endswith("_method"):

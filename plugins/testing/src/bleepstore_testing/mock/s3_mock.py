@@ -97,13 +97,13 @@ class MockS3:
         self.__exit__(None, None, None)
 
     def __enter__(self) -> Server:
-        """See :meth:`start`."""
+        """Start the mock, as :meth:`start` does."""
         return self.start()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """See :meth:`stop`. An unused fault does not hide an error of the block."""
+        """Stop the mock, as :meth:`stop` does. An unused fault does not hide an error of the block."""
         __tracebackhide__ = True
         if not self._started:
             raise RuntimeError("stop() of mock_s3 was called without start() of the same object")

@@ -23,7 +23,10 @@ log = logging.getLogger("bleepstore.rehearsal")
 
 
 async def age_bucket(call: Call) -> Json:
-    """Raises AdminError Conflict if due work fails. After a 5xx, clients would age the bucket again."""
+    """Age a bucket, and do the work that becomes due.
+
+    Raises AdminError Conflict if due work fails. After a 5xx, clients would age the bucket again.
+    """
     services = call.services
     milliseconds, bucket = _milliseconds(call.content, services.clock()), await call.bucket()
     ageing = _Ageing(services, bucket)
@@ -40,7 +43,7 @@ async def age_bucket(call: Call) -> Json:
 
 
 def _milliseconds(content: Json, now: int) -> int:
-    """Raises AdminError InvalidArgument."""
+    """Add up the requested duration. Raises AdminError InvalidArgument."""
     total: float = 0
     for name, unit in UNITS.items():
         value = content.get(name, 0)
@@ -82,7 +85,10 @@ class _Ageing:
             await self._do(name, work, milliseconds)
 
     async def _next_step(self, remaining: int, *, is_first: bool) -> int:
-        """After the first step, an action that is still due was skipped, and needs no step."""
+        """The milliseconds by which to age the bucket next.
+
+        After the first step, an action that is still due was skipped, and needs no step.
+        """
         times = [time for find in self._due.due_times for time in await find(self._services, self._bucket)]
         return min([remaining, *(max(time, 1) for time in times if time or is_first)])
 
@@ -102,7 +108,7 @@ class _Ageing:
         self._bucket = aged
 
     async def _do(self, name: str, work: Work, milliseconds: int) -> None:
-        """If one kind of work fails, the others still run."""
+        """Do one kind of due work. A failure is only recorded, so that the other kinds still run."""
         del self.done[name]["skipped"]  # each step counts the same versions again
         try:
             self.done[name].update(await work(self._services, self._bucket, milliseconds))

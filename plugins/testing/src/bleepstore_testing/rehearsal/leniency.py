@@ -20,7 +20,10 @@ MAX_ISSUED_KEYS = 100_000
 
 @dataclass(slots=True)
 class Leniency:
-    """It is in ``Services.shared`` only if the server was started with ``server.lenient``."""
+    """Decides which requests are treated leniently.
+
+    It is in ``Services.shared`` only if the server was started with ``server.lenient``.
+    """
 
     is_on: bool = True
     _issued: OrderedDict[str, None] = field(default_factory=OrderedDict)
@@ -41,7 +44,10 @@ class Leniency:
         return is_local and x.headers.get("user-agent") != CONSOLE
 
     def clock_offset(self, x: Exchange, at: int | None) -> int:
-        """A time that AWS would refuse as too skewed is taken for that of a frozen or moved clock."""
+        """The milliseconds by which the client's clock was moved, or 0.
+
+        A time that AWS would refuse as too skewed is taken for that of a frozen or moved clock.
+        """
         if at is None:
             at = parse_amz_date(x.headers.get("x-amz-date") or x.query.get("X-Amz-Date", ""))
         if at is None or abs(x.now - at) <= SKEW or not self.applies_to(x):

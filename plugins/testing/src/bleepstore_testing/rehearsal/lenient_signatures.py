@@ -29,7 +29,7 @@ _KEY_IN_HEADER = re.compile(r"\A((?>.*?Credential=))([^/]*)(?=/)")
 
 
 def accept_invented_signatures(services: Services) -> None:
-    """Call it at the start, when the :class:`Leniency` exists."""
+    """Install the lenient authenticators. Call this at the start, when the :class:`Leniency` exists."""
     (guard,) = services.authenticators
     assert isinstance(guard, DefaultKeyGuard)
     guard.insert_before(SignatureV4, _LenientV4(services, guard))
@@ -40,7 +40,10 @@ def accept_invented_signatures(services: Services) -> None:
 
 
 def _is_lenient(x: Exchange) -> bool:
-    """Only S3, S3 Control, IAM and STS are lenient. All other APIs have their own paths and no bucket."""
+    """Whether a request is treated leniently.
+
+    Only S3, S3 Control, IAM and STS are lenient. All other APIs have their own paths and no bucket.
+    """
     is_of_aws = x.bucket_name is not None or x.raw_path == "/" or x.raw_path.startswith(CONTROL_PATH)
     return is_of_aws and x.services.shared[Leniency].applies_to(x)
 
@@ -61,7 +64,7 @@ def _is_mismatch(error: S3Error) -> bool:
 
 
 class _AnyClockV4(SignatureV4):
-    """It accepts the time of a frozen or moved clock in all APIs, but checks keys as other servers do."""
+    """Accepts the time of a frozen or moved clock in all APIs, but checks keys as other servers do."""
 
     def check_clock(self, x: Exchange, at: int, date: str) -> None:
         if not clock_offset(x, at):
@@ -83,7 +86,10 @@ class _AnyClockV2(SignatureV2):
 
 
 class _LenientV4(_AnyClockV4):
-    """It has its own cache of signers, and leaves a request that is not lenient to the next authenticator."""
+    """Authenticates lenient requests, and leaves all others to the next authenticator.
+
+    It has its own cache of signers.
+    """
 
     def __init__(self, services: Services, guard: DefaultKeyGuard) -> None:
         is_off = services.settings.auth.legacy_sigv2 == "off"
@@ -104,7 +110,7 @@ class _LenientV4(_AnyClockV4):
         return identity
 
     async def _check_origin(self, x: Exchange, identity: Identity) -> None:
-        """Any web page can act as the first account, so its writes have the guard of the default key pair."""
+        """Guard writes like those of the default key pair: any web page can act as the root account."""
         is_guarded = x.method not in READS and identity.access_key == x.services.settings.auth.access_key
         if is_guarded and (origin := await self._guard.foreign_origin(x)):
             raise S3Error(

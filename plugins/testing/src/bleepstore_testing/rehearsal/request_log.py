@@ -61,7 +61,7 @@ class RequestLog:
             entry.reply = reply
 
     def ended(self, x: Exchange, *, whole: bool) -> None:
-        """``whole``: whether the reply was sent completely."""
+        """Record the end of a request. ``whole`` says whether the reply was sent completely."""
         if entry := self._running.pop(x, None):
             entry.end(whole=whole)
             if entry.number > self._before_first:

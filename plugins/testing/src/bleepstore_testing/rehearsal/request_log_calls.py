@@ -19,7 +19,7 @@ MAX_POSITION = 10**18
 
 
 async def list_recorded_requests(call: Call) -> Json:
-    """With ``limit=0``, the reply only has the present position."""
+    """List the recorded requests. With ``limit=0``, the reply only has the present position."""
     log = RequestLog.of(call.services)
     after = call.number("after", 0, minimum=0, maximum=MAX_POSITION)
     limit = call.number("limit", MAX_LIMIT, minimum=0, maximum=MAX_LIMIT)

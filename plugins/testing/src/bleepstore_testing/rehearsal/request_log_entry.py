@@ -23,7 +23,10 @@ PART_OF_REPLY = "The connection was closed before the end of the reply."
 
 
 class LogEntry:
-    """When the request ends, the entry releases the Exchange, which holds signatures and data."""
+    """One request in the log.
+
+    When the request ends, the entry releases the Exchange, which holds signatures and data.
+    """
 
     __slots__ = ("_final", "_running", "fault", "is_injected", "message", "number", "reply", "size")
 
@@ -101,7 +104,10 @@ class LogEntry:
 
 
 def _cause(x: Exchange) -> tuple[str, str] | None:
-    """Unlike the recorder, this examines every refusal, so that a test always gets the same result."""
+    """The cause of a refusal, if it is known.
+
+    Unlike the recorder, this examines every refusal, so that a test always gets the same result.
+    """
     from bleepstore_admin.tracing.causes import cause_of
 
     processes = x.services.shared.get(Processes)

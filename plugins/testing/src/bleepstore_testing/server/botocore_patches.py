@@ -165,7 +165,7 @@ def _without_proxy(original: Function, target: Target) -> Function:
 
 
 def _with_seekable_body(original: Function, target: Target) -> Function:
-    """botocore can send a stream of known length with HTTPS. With HTTP it reads the body twice."""
+    # botocore can send a stream of known length with HTTPS. With HTTP it reads the body twice.
 
     def convert_to_request_dict(*arguments: Any, **options: Any) -> Any:
         request = original(*arguments, **options)

@@ -24,7 +24,7 @@ class Events:
     def __init__(
         self, server: _Server, bucket: str, arn: str | None = None, *, after: int | None = None
     ) -> None:
-        """``after``: the position at which the events begin, by default the present one."""
+        """Collect the events after the position ``after``, by default from now on."""
         self._server = server
         self._bucket = bucket
         self._arn = arn
@@ -38,7 +38,10 @@ class Events:
         return Events(self._server, bucket, arn, after=self._first)
 
     def _read(self, wait: float = 0) -> float:
-        """Returns the time of the server in seconds. A test may have frozen the clocks of this process."""
+        """Fetch new events.
+
+        Returns the time of the server in seconds. A test may have frozen the clocks of this process.
+        """
         reply = self._server._read_events(self._bucket, self._last, wait, self._arn)
         if reply["bucket"] != self._bucket_id:  # it was deleted and created again
             self._records, self._bucket_id = [], reply["bucket"]

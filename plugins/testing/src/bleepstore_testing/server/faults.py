@@ -85,7 +85,7 @@ class Fault:
         raise self._removed_error()
 
     def __await__(self) -> Generator[Any, None, None]:
-        """``await hold`` is ``await hold.arrived()``."""
+        """Wait for a request: ``await hold`` is ``await hold.arrived()``."""
         return self.arrived().__await__()
 
     def release(self) -> None:

@@ -44,7 +44,7 @@ class OwnClient:
         return _result(_result(self._client.request(method, path, query, OWN, body)).read())
 
     def admin(self, method: str, *path: str, content: Any, **query: str | int | None) -> dict[str, Any]:
-        """See :meth:`Client.admin`."""
+        """Call the admin API. See :meth:`Client.admin`."""
         return _result(self._client.admin(method, *path, content=content, **query))
 
     async def await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
@@ -63,7 +63,10 @@ class OwnClient:
 
 class _RealTimeClient(Client):
     def _signing_time(self) -> float:
-        """freezegun and time-machine replace the clocks of Python, but not the clock that SQLite reads."""
+        """The real time, for signatures.
+
+        freezegun and time-machine replace the clocks of Python, but not the clock that SQLite reads.
+        """
         with contextlib.closing(sqlite3.connect(":memory:")) as database:
             return int(database.execute("SELECT strftime('%s', 'now')").fetchone()[0])
 
@@ -80,7 +83,10 @@ def _result(call: Coroutine[Any, Any, T]) -> T:
 
 
 class _SocketTransport(Transport):
-    """Blocks until it has the whole reply. Each thread that sends at the same time has its own connection."""
+    """A transport that blocks until it has the whole reply.
+
+    Each thread that sends at the same time has its own connection.
+    """
 
     def __init__(self, endpoint: str) -> None:
         self._address = urlsplit(endpoint)

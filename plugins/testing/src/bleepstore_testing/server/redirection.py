@@ -25,7 +25,7 @@ class _SetsVariable(str):
 
 
 class _Redirections:
-    """They may end in any order. The newest one applies."""
+    """The active redirections. They may end in any order. The newest one applies."""
 
     def __init__(self) -> None:
         self._lock = RLock()
@@ -39,7 +39,10 @@ class _Redirections:
 
     @contextmanager
     def to(self, target: Target) -> Iterator[None]:
-        """Raises RuntimeError for an unknown version of botocore."""
+        """Redirect S3 clients to ``target`` during the block.
+
+        Raises RuntimeError for an unknown version of botocore.
+        """
         from bleepstore_testing.server.botocore_patches import redirect
 
         token = object()
@@ -67,7 +70,10 @@ class _Redirections:
         os.environ[VARIABLE] = self.endpoint
 
     def _with_variable(self, name: str) -> dict[str, Any]:
-        """A child of a fork server, the default since Python 3.14, inherits that server's old variables."""
+        """The data that prepares a child process, with the variable for the endpoint.
+
+        A child of a fork server, the default since Python 3.14, inherits that server's old variables.
+        """
         return self._prepare_child(name) | {VARIABLE: _SetsVariable(self.endpoint)}
 
     def _restore(self) -> None:

@@ -34,7 +34,7 @@ class Rehearsing(ABC):
     endpoint: str
 
     def __init__(self, obstacle: str) -> None:
-        """``obstacle``: the setting that rules out a server for tests, or ``""``."""
+        """Begin without faults. ``obstacle`` is the setting that rules out a server for tests, or ``""``."""
         self._obstacle = obstacle
         self._faults: list[Fault] = []
         """Faults and holds since the end of the last test, including removed ones."""
@@ -204,7 +204,7 @@ class Rehearsing(ABC):
         return [f"... {omitted} earlier", *lines] if omitted else lines
 
     def _begin_rehearsal(self, counts: Path) -> None:
-        """Call this when the server has started."""
+        """Reset the log positions and map the shared counts, after the server has started."""
         self._start = self._start_of_report = 0
         if counts.exists():
             with counts.open("r+b") as file:
@@ -276,7 +276,7 @@ class Rehearsing(ABC):
 
 
 def _check_json(members: Mapping[str, Any]) -> None:
-    """Raises ValueError for an argument that cannot be sent. The server checks the others."""
+    """Check that all arguments can be sent as JSON. The server checks the rest. Raises ValueError."""
     for name, value in members.items():
         try:
             json.dumps(value, allow_nan=False)

@@ -63,7 +63,9 @@ class Server(Rehearsing):
     def __init__(
         self, settings: Mapping[str, Any] | None = None, *, files: str | os.PathLike[str] | None = None
     ) -> None:
-        """``settings`` has the form of a configuration file, for example ``{"lifecycle": {"day": "1s"}}``.
+        """Configure a server without starting it.
+
+        ``settings`` has the form of a configuration file, for example ``{"lifecycle": {"day": "1s"}}``.
 
         With settings, the server also loads the installed plugins and takes longer to start.
         ``files`` is a folder to serve read-only: each folder in it is a bucket, unless the setting
@@ -313,7 +315,10 @@ class Server(Rehearsing):
 
 
 def _remove_folder(folder: str) -> None:
-    """Windows cannot delete a file that is still open, for example in a virus scanner."""
+    """Remove a folder, with several attempts.
+
+    Windows cannot delete a file that is still open, for example in a virus scanner.
+    """
     for pause in _REMOVAL_PAUSES:
         sleep(pause)
         rmtree(folder, ignore_errors=True)  # a server that could not start has removed it already
@@ -372,7 +377,7 @@ class Environment(dict[str, str]):
 
 
 def _replace_default_session(session: object) -> object:
-    """Returns the earlier default session of boto3. If boto3 is not imported, there is none."""
+    """Set boto3's default session, and return the earlier one. If boto3 is not imported, there is none."""
     names = getattr(sys.modules.get("boto3"), "__dict__", {})
     earlier = names.get("DEFAULT_SESSION")
     names["DEFAULT_SESSION"] = session

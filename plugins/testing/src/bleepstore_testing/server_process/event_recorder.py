@@ -99,7 +99,7 @@ class EventRecorder:
         return recording
 
     async def note_rules(self, name: str) -> None:
-        """Call this after the notification configuration of a prepared bucket has changed."""
+        """Update the recording of a prepared bucket after its notification configuration has changed."""
         bucket, recording = await self._metadata.bucket(name), self._recordings.get(name)
         if bucket is None or recording is None:
             return
@@ -146,7 +146,10 @@ class EventRecorder:
         return self._last_rules[1]
 
     async def _add_sink(self) -> None:
-        """The task ``events`` reads the list of sinks at its start, and then stores it again."""
+        """Add the recorder to the stored sinks.
+
+        The task ``events`` reads the list of sinks at its start, and then stores it again.
+        """
         services = self._services
         while True:
             report = services.reports.get("events")

@@ -73,7 +73,7 @@ async def _answer(x: Exchange, handler: Handler) -> Reply:
 
 
 async def _read(x: Exchange) -> dict[str, Any]:
-    """Raises S3Error NoSuchBucket."""
+    """Read the recorded events that the query selects. Raises S3Error NoSuchBucket."""
     recorder = _recorder(x.services)
     clock = asyncio.get_running_loop().time
     name = x.query["bucket"]

@@ -103,7 +103,10 @@ async def _clear_store(services: Services) -> None:
 
 
 async def _clear_memory(services: Services) -> None:
-    """Caches need nothing: they depend on ``iam_seq``, or on ids that are not used again."""
+    """Reset the state that the server keeps in memory.
+
+    Caches need nothing: they depend on ``iam_seq``, or on ids that are not used again.
+    """
     for state in tuple(services.shared.values()):
         if reset := getattr(state, "reset_for_tests", None):
             await reset()

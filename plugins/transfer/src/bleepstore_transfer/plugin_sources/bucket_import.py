@@ -56,7 +56,7 @@ class BucketImport:
         report: Report,
         options: Namespace,
     ) -> None:
-        """``keys``: the source, and the name of the bucket there."""
+        """Prepare the import of a bucket. ``keys`` is the source, and the name of the bucket there."""
         self._services = services
         self._state = state
         self._report = report
@@ -73,7 +73,7 @@ class BucketImport:
         """Whether all keys were listed, and none was postponed."""
 
     async def add_versions(self) -> None:
-        """Raises the errors of :meth:`Importer.import_item`."""
+        """Import the missing versions, in passes. Raises the errors of :meth:`Importer.import_item`."""
         self._active_rules = await self._state.active_rules()
         try:
             for number in PASSES:
@@ -87,7 +87,7 @@ class BucketImport:
             self._report.add_omission(self._state.bucket.name, ["older versions"], text)
 
     async def add_locks(self) -> None:
-        """Call it after object lock was enabled."""
+        """Give the versions their retentions and legal holds. Call this after object lock was enabled."""
         if not self._has_locks or self._options.dry_run:
             return
         await self._state.reload()
@@ -156,7 +156,10 @@ class BucketImport:
         return [replace(item, follows=date) for item, date in zip(items, [None, *dates], strict=False)]
 
     def _storable(self, items: list[VersionItem]) -> list[VersionItem]:
-        """A store without versioning gets the current version, as the version ``null``."""
+        """The versions that this store can keep.
+
+        A store without versioning gets the current version, as the version ``null``.
+        """
         if has_versions(self._services) or not items:
             return items
         newest = items[-1]
@@ -196,7 +199,7 @@ class BucketImport:
         return False
 
     def _postpone(self) -> None:
-        """One line for the bucket. The summary counts all its versions."""
+        """Report a postponed version. A bucket gets one line, and the summary counts all its versions."""
         if self._is_postponed:
             self._report.found["postponed"] += 1
             return
@@ -209,7 +212,7 @@ class BucketImport:
         self._report.add_finding("postponed", self._state.bucket.name, "", text)
 
     async def _import_version(self, item: VersionItem, decision: Decision, *, is_plain: bool) -> bool:
-        """Returns false if the version is new and was not stored."""
+        """Carry out the decision for a version. Returns false if the version is new and was not stored."""
         report = self._report
         if decision.kind == CHANGED:
             report_version(report, CHANGED, item, decision.detail)

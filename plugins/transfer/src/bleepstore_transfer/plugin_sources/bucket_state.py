@@ -20,7 +20,7 @@ SAVED_VERSIONING = "versioning-before-import"
 
 
 class BucketState:
-    """It changes nothing until a version is missing."""
+    """The state of a bucket during an import. It changes nothing until a version is missing."""
 
     def __init__(self, services: Services, bucket: BucketRecord) -> None:
         self.bucket = bucket
@@ -57,7 +57,7 @@ class BucketState:
             self._versioning = state
 
     async def restore_versioning(self) -> None:
-        """Raises Refused."""
+        """Restore the versioning state that an import has saved. Raises Refused."""
         saved = await self._document(SAVED_VERSIONING)
         if saved is not None:
             if saved != await self._document(VERSIONING):

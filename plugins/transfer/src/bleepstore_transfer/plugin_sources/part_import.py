@@ -42,7 +42,7 @@ class PartSplitter:
         self._rest = b""
 
     async def part(self, size: int) -> AsyncIterator[bytes]:
-        """Raises VerificationFailed."""
+        """Yield the next ``size`` bytes. Raises VerificationFailed."""
         while size:
             piece = self._rest or await anext(self._pieces, b"")
             if not piece:
@@ -53,7 +53,7 @@ class PartSplitter:
             yield piece
 
     async def check_end(self) -> None:
-        """Raises VerificationFailed."""
+        """Check that no bytes follow the last part. Raises VerificationFailed."""
         if self._rest or await anext(self._pieces, b""):
             raise VerificationFailed("the data is longer than its parts: not imported")
 
@@ -76,7 +76,10 @@ class PartImport:
     async def store(
         self, parts: PartSplitter, properties: ObjectProperties, replica: Replica | None, condition: Condition
     ) -> None:
-        """Raises VerificationFailed, Refused, StorageFault, and the errors of the source."""
+        """Store the item with a multipart upload.
+
+        Raises VerificationFailed, Refused, StorageFault, and the errors of the source.
+        """
         services = self._services
         bucket = self._bucket
         item = self._item
@@ -114,7 +117,7 @@ class PartImport:
             raise
 
     async def _add_parts(self, upload: UploadRecord, parts: PartSplitter) -> tuple[str, Checksum]:
-        """Returns the ETag and the checksum of the object."""
+        """Upload all parts, and return the ETag and the checksum of the object."""
         services = self._services
         digests = []
         checksums = []

@@ -50,6 +50,9 @@ def _open(options: Namespace, root: Path) -> ImportSource | None:
 
 
 def _is_inside(path: Path, folder: Path) -> bool:
-    """Symbolic links are followed, and a folder that is mounted twice is recognized."""
+    """Whether a path is in a folder.
+
+    Symbolic links are followed, and a folder that is mounted twice is recognized.
+    """
     real = Path(os.path.realpath(path))
     return any(os.path.exists(one) and one.samefile(folder) for one in (real, *real.parents))  # noqa: PTH110 - Path.exists raises PermissionError

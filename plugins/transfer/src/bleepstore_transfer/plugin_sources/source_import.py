@@ -28,7 +28,11 @@ from bleepstore_transfer.source_dialects import Translator
 async def import_source(
     options: Namespace, source: ImportSource, services: Services | None, report: Report
 ) -> None:
-    """``services``: ``None`` for a dry run without a store. Raises CommandFailed, errors of the engines."""
+    """Import the selected buckets of a plugin's source.
+
+    ``services`` is ``None`` for a dry run without a store. Raises CommandFailed and the errors of the
+    engines.
+    """
     translator = Translator(options, source.dialect, services)
     is_in_use = await _report_activity(options, source, report)
     buckets, store = await _buckets(options, source, report), StoreSettings(services, report)
@@ -109,7 +113,7 @@ async def _import_bucket(
     services: Services | None,
     report: Report,
 ) -> bool:
-    """Returns whether all keys were listed, and none was postponed."""
+    """Import one bucket. Returns whether all keys were listed, and none was postponed."""
     name = options.into or bucket.name
     if bucket.problem:
         report.add_finding("unreadable", name, "", bucket.problem)
@@ -135,7 +139,10 @@ async def _import_bucket(
 async def _find_bucket(
     services: Services, name: str, bucket: SourceBucket, *, make: bool
 ) -> BucketRecord | None:
-    """A new bucket gets the creation date that it has at the source."""
+    """Find a bucket, or with ``make`` create it.
+
+    A new bucket gets the creation date that it has at the source.
+    """
     created = min(bucket.created or services.clock(), services.clock())
     return await find_bucket(replace(services, clock=lambda: created), name, make=make)
 

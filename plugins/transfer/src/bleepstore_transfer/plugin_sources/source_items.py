@@ -35,13 +35,13 @@ class VersionItem(Item):
 
 class VersionReader(ItemReader):
     async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
-        """Raises ObjectFault."""
+        """Open a version for reading. Raises ObjectFault."""
         assert isinstance(item, VersionItem)
         return describe(item.original), _pieces(item.original.read)
 
 
 async def source_keys(source: ImportSource, bucket: str, prefix: str) -> AsyncIterator[SourceKey]:
-    """Raises ObjectFault."""
+    """Yield the keys below a prefix, which a thread reads in batches. Raises ObjectFault."""
 
     def keys() -> Iterator[SourceKey]:
         yield from source.keys(bucket, prefix)
@@ -102,7 +102,10 @@ def items_of(bucket: str, key: SourceKey) -> list[VersionItem]:
 
 
 def describe(version: SourceVersion) -> Opened:
-    """Raises ObjectFault if the version cannot be read, verified or stored."""
+    """The properties with which a version is stored.
+
+    Raises ObjectFault if the version cannot be read, verified or stored.
+    """
     if version.problem:
         raise ObjectFault(version.problem)
     if not version.is_editable:

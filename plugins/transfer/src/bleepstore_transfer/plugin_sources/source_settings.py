@@ -107,7 +107,7 @@ class SourceSettings:
             self._report.add_note("set", self._name, "", "quota")
 
     def _may_set(self, name: str, *, has_own: bool) -> bool:
-        """If not, the reason is printed."""
+        """Whether a setting may be written now. If not, the reason is printed."""
         if has_own and not self._options.overwrite:
             self._report.add_omission(self._name, [name], HAS_OWN, is_fault=True)
         elif self._options.dry_run:

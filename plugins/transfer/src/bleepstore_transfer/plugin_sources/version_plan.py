@@ -55,7 +55,7 @@ async def decide(
 
 
 def _decide_null(item: VersionItem, history: KeyHistory, *, may_replace: bool) -> Decision:
-    """The store can add a version ``null`` only as the latest one."""
+    """Decide about a version ``null``, which the store can add only as the latest one."""
     versions = history.versions.values()
     for known in versions:
         has_same_date = known.modified == item.modified

@@ -60,7 +60,10 @@ class VersionWriter(Importer):
         return True
 
     async def write(self, bucket: BucketRecord, item: VersionItem) -> bool:
-        """Returns whether it was stored. Raises the errors of :meth:`Importer.import_item`."""
+        """Write a version or a delete marker.
+
+        Returns whether it was stored. Raises the errors of :meth:`Importer.import_item`.
+        """
         services = self._services
         replica = None
         if item.version is not None:
@@ -149,7 +152,7 @@ class VersionWriter(Importer):
         await PartImport(self._services, bucket, item).store(parts, properties, replica, condition)
 
     def _condition(self, bucket: BucketRecord, replica: Replica | None) -> Condition:
-        """With versioning, older versions of the source may be current."""
+        # With versioning, older versions of the source may be current.
         return Condition() if VERSIONING in bucket.documents else super()._condition(bucket, replica)
 
     def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
@@ -160,7 +163,7 @@ class VersionWriter(Importer):
 
 
 async def _verify(item: VersionItem, opened: Opened, pieces: AsyncGenerator[bytes, None]) -> None:
-    """Raises VerificationFailed, ObjectFault."""
+    """Read a version and verify its digests, without storing it. Raises VerificationFailed, ObjectFault."""
     if not item.original.parts:
         async for _ in ItemBody(item, opened, pieces, Progress()):
             pass

@@ -91,7 +91,10 @@ def _job_id(text: str) -> str:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if a task or the job has failed, or if the job was cancelled."""
+    """Run an action of ``bleepstore batch``.
+
+    The exit code is FOUND if a task or the job has failed, or if the job was cancelled.
+    """
     if options.action in ACTIONS:
         return _run_job(options)
     if options.action == "list":
@@ -207,7 +210,7 @@ def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> Cr
 
 
 def _print_tasks(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
-    """The exit code is FOUND if the manifest has invalid lines."""
+    """Print the tasks of a job. The exit code is FOUND if the manifest has invalid lines."""
     invalid = 0
 
     def valid_tasks() -> Iterator[Task]:

@@ -22,7 +22,10 @@ Result = TypeVar("Result")
 
 
 class JobClient:
-    """All methods raise CommandFailed. The client can still be used after a KeyboardInterrupt."""
+    """A blocking client for jobs.
+
+    All methods raise CommandFailed. The client can still be used after a KeyboardInterrupt.
+    """
 
     def __init__(self, server: BlockingClient) -> None:
         self._run = server.run
@@ -42,7 +45,7 @@ class JobClient:
         self._call(self._calls.request_status(job_id, status))
 
     def jobs(self) -> Iterator[shapes.JobListDescriptor]:
-        """The newest first."""
+        """The jobs, the newest first."""
         token = ""
         while True:
             jobs, token = self._call(self._calls.page_of_jobs(token))

@@ -77,7 +77,10 @@ def wait_for(jobs: JobClient, job_id: str, statuses: Collection[str] = ()) -> Jo
 
 
 def print_job(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
-    """Returns the exit code: FOUND if a task has failed, or if the job has failed or was cancelled."""
+    """Print the state of a job.
+
+    Returns the exit code: FOUND if a task has failed, or if the job has failed or was cancelled.
+    """
     total, succeeded, failed = counts(job).values()
     failures = [*islice(jobs.tasks(job.job_id or "", failed=True), SHOWN_FAILURES)] if failed else []
     reasons = [f"{reason.failure_code}: {reason.failure_reason}" for reason in job.failure_reasons or ()]

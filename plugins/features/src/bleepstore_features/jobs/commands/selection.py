@@ -48,7 +48,7 @@ def add_selection_options(parser: ArgumentParser) -> None:
 
 
 def check_selection(options: Namespace) -> None:
-    """Raises CommandFailed."""
+    """Check that the options select the objects in exactly one way. Raises CommandFailed."""
     if options.keys and (options.source is None or options.source.key or options.manifest):
         raise CommandFailed("--keys needs the bucket as s3://BUCKET, without a prefix or --manifest")
     if (options.source is None) == (options.manifest is None):
@@ -82,7 +82,7 @@ def generator_of(options: Namespace) -> shapes.JobManifestGenerator:
 
 
 def manifest_of(jobs: JobClient, address: Address) -> shapes.JobManifest:
-    """Raises CommandFailed."""
+    """Describe the manifest that is stored at an address. Raises CommandFailed."""
     if not address.key:
         raise CommandFailed("--manifest needs the key of an object: s3://BUCKET/KEY")
     etag, beginning = jobs.read_beginning(address)
@@ -143,7 +143,7 @@ def _note_white_space(name: str, lines: Sequence[str]) -> None:
 
 
 def uploaded_manifest(source: Address) -> shapes.JobManifest:
-    """Raises CommandFailed."""
+    """Describe a manifest whose keys the command uploads. Raises CommandFailed."""
     if not is_bucket_name(source.bucket):
         raise CommandFailed(f"{source.bucket!r} is not the name of a bucket")
     return uploaded_keys(source.bucket)

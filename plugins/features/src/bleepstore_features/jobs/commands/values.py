@@ -13,7 +13,10 @@ from bleepstore.xml.job_shapes import S3Tag
 
 
 def text(value: str) -> str:
-    """An empty filter, for example from a variable that is not set, would match all objects."""
+    """Check the text of an option.
+
+    An empty filter, for example from a variable that is not set, would match all objects.
+    """
     if not value:
         raise ArgumentTypeError("the value is empty")
     if re.search(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]", value):

@@ -63,7 +63,7 @@ _REQUESTED = {
 
 
 def _paging(x: Exchange) -> tuple[int | None, int]:
-    """``nextToken`` and ``maxResults``. Raises S3Error."""
+    """Read the parameters ``nextToken`` and ``maxResults``. Raises S3Error."""
     token = x.query.get("nextToken")
     limit = content_length(x.query.get("maxResults", "0"))
     position = None if token is None else content_length(token)
@@ -90,7 +90,7 @@ async def list_jobs(x: Exchange) -> Reply:
 
 
 async def describe_job(x: Exchange, wait_cause: str = "") -> Reply:
-    """``wait_cause``: why no job makes progress on this server."""
+    """Describe a job. ``wait_cause`` says why no job makes progress on this server."""
     job = await requested_job(x)
     if wait_cause and job.status in (*statuses.CANCELLABLE, statuses.COMPLETING, statuses.FAILING):
         job = job._replace(reason=with_wait(job.reason, wait_cause))
@@ -122,7 +122,7 @@ async def list_job_tasks(x: Exchange) -> Reply:
 
 
 async def _change(x: Exchange, job: JobRecord, **fields: Any) -> None:
-    """Raises S3Error JobStatusException."""
+    """Change fields of a job. Raises S3Error JobStatusException."""
     try:
         await x.services.metadata.apply(ChangeJob(id=x.services.new_id(), at=x.now, job=job.seq, **fields))
     except Refused as refused:

@@ -1,11 +1,11 @@
 """CreateJob and AddJobTasks.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_CreateJob.html
-``RoleArn`` is stored and not used: a job runs with the rights of the access key that created it.
+``RoleArn`` is stored and not used: a job runs with the permissions of the access key that created it.
 
 AddJobTasks is an addition of BleepStore: the creator of a job sends the lines of its manifest. So a local
-list needs no object in a bucket, which would need rights and space, cause notifications, be replicated, and
-perhaps be locked.
+list needs no object in a bucket, which would need permissions and space, cause notifications, be replicated,
+and perhaps be locked.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ async def read_request(x: Exchange) -> bytes:
 
 
 async def create_job(x: Exchange) -> Reply:
-    """A repeated request with the same token returns the job of the first one."""
+    """Create a job. A repeated request with the same token returns the job of the first one."""
     reads = reads_of(x)
     job_id = str(uuid.uuid4())
     account = x.identity.account
@@ -96,14 +96,17 @@ def job_tags(tags: Iterable[S3Tag] | None) -> bytes:
 
 
 def check_priority(priority: int | None) -> int:
-    """Raises S3Error BadRequestException."""
+    """Return the priority if it is valid. Raises S3Error BadRequestException."""
     if priority is None or not 0 <= priority <= MAX_PRIORITY:
         raise bad_request(f"The priority must be a number from 0 to {MAX_PRIORITY}.")
     return priority
 
 
 async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
-    """Manifest and objects are not read here. Their errors are failures of the job or of its tasks."""
+    """Validate a request for a new job.
+
+    Manifest and objects are not read here. Their errors are failures of the job or of its tasks.
+    """
     check_priority(request.priority)
     for name, text, max_length in (
         ("ClientRequestToken", request.client_request_token, 64),
@@ -160,7 +163,10 @@ def _check_manifest(manifest: JobManifest) -> None:
 
 
 async def add_job_tasks(x: Exchange) -> Reply:
-    """``after``: the number of tasks that the job has. ``last``: the manifest is complete."""
+    """Add lines to the uploaded manifest of a job.
+
+    The parameter ``after`` is the number of tasks that the job has. ``last`` completes the manifest.
+    """
     job = BatchJob(x.services, await requested_job(x))
     if not is_creator(x.identity, job.record):
         x.refusal = "the job has another creator, whose rights its tasks would have"
@@ -184,7 +190,7 @@ async def add_job_tasks(x: Exchange) -> Reply:
 
 
 async def _store(job: BatchJob, lines: list[str], *, is_last: bool) -> None:
-    """Raises Refused, JobWaits and S3Error."""
+    """Store the tasks of uploaded lines. Raises Refused, JobWaits and S3Error."""
     space = TaskSpace(job)
     first = job.record.total + 1
     try:

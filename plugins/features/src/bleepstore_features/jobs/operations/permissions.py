@@ -25,7 +25,7 @@ CHANGE_ANY_JOB = Permission(action="bleepstore:ChangeAnyJob", right=AclRight.SIG
 
 
 def reads_of(x: Exchange) -> JobReads:
-    """Raises S3Error NotImplemented if the engine has no jobs."""
+    """The engine's reads for jobs. Raises S3Error NotImplemented if the engine has no jobs."""
     reads = x.services.metadata.jobs
     if reads is None:
         raise S3Error("NotImplemented", "The metadata engine has no batch jobs.")
@@ -38,7 +38,7 @@ def job_arn(x: Exchange, owner: str, job_id: str) -> str:
 
 
 def is_expired(x: Exchange, job: JobRecord) -> bool:
-    """Expired jobs are deleted only when a new one is created."""
+    """Whether a job has expired. Expired jobs are deleted only when a new one is created."""
     return job.ended is not None and job.ended + KEPT_TIME < x.now
 
 
@@ -58,7 +58,7 @@ async def requested_job(x: Exchange) -> JobRecord:
 async def job_to_change(x: Exchange) -> JobRecord:
     """The job in the path, if the caller may change it. Raises S3Error NotFoundException, AccessDenied.
 
-    A job runs with the rights of its creator, which another user would borrow by confirming it.
+    A job runs with the permissions of its creator, which another user would borrow by confirming it.
     """
     job = await requested_job(x)
     if not is_creator(x.identity, job):

@@ -37,7 +37,7 @@ def run(options: Namespace) -> int:
 
 
 def _days(text: str) -> int:
-    """Raises ConfigError, CommandFailed."""
+    """Parse a duration into days. Raises ConfigError, CommandFailed."""
     time = convert(text, Duration, Place(("TIME",), lambda _: "command line"))
     try:
         BucketSettings(name="", keep_deleted=time)

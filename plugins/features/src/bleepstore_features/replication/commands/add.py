@@ -50,7 +50,10 @@ def run(options: Namespace) -> int:
 
 
 def _add(server: BlockingClient, bucket: str, prefix: str, options: Namespace) -> tuple[str, str]:
-    """Returns the id of the rule, and whether it was ``added`` or ``replaced``. Raises CommandFailed."""
+    """Store the rule.
+
+    Returns the id of the rule, and whether it was ``added`` or ``replaced``. Raises CommandFailed.
+    """
     rules = stored_rules.read_rules(server, bucket)
     rules.convert()
     existing = rules.find(options.target, prefix)

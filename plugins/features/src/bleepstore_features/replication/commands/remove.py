@@ -31,7 +31,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if the user does not confirm."""
+    """Remove the selected rules. The exit code is FOUND if the user does not confirm."""
     bucket = options.bucket.bucket
     with admin_client(options) as server:
         removed = _selected(read_rules(server, bucket).rules(), options)
@@ -54,7 +54,10 @@ def run(options: Namespace) -> int:
 
 
 def _selected(rules: Sequence[ReplicationRule], options: Namespace) -> list[ReplicationRule]:
-    """Raises CommandFailed if no rule matches, or several without ``--all``."""
+    """The rules that the options select.
+
+    Raises CommandFailed if no rule matches, or several without ``--all``.
+    """
     bucket, prefix = options.bucket.with_key(options.prefix)
     has_prefix = bool(prefix) or options.prefix is not None
     if not rules:
@@ -74,7 +77,7 @@ def _selected(rules: Sequence[ReplicationRule], options: Namespace) -> list[Repl
 
 
 def _described(rules: Sequence[ReplicationRule]) -> str:
-    """``the rule to-backup (raw/ to backup)``."""
+    """Describe rules for a message: ``the rule to-backup (raw/ to backup)``."""
     shown = [f"{rule.id} ({rule.prefix or 'all keys'} to {rule.target})" for rule in rules]
     more = f" and {len(rules) - SHOWN:,} more" if len(rules) > SHOWN else ""
     return f"the rule{'' if len(rules) == 1 else 's'} {', '.join(shown[:SHOWN])}{more}"

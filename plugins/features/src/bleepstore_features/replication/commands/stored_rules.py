@@ -1,6 +1,6 @@
 """Reads and writes the replication configuration of a bucket for the commands.
 
-They use the operations of S3, so the server checks the rules and the rights as usual.
+They use the operations of S3, so the server checks the rules and the permissions as usual.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def bucket_path(bucket: str) -> str:
 
 
 def read_rules(server: BlockingClient, bucket: str) -> ReplicationRules:
-    """Raises CommandFailed."""
+    """Read the replication rules of a bucket. Raises CommandFailed."""
     try:
         body = server.request("GET", bucket_path(bucket), {"replication": ""})
         xml.read(shapes.ReplicationConfiguration, body)
@@ -43,7 +43,7 @@ def read_rules(server: BlockingClient, bucket: str) -> ReplicationRules:
 
 
 def write_rules(server: BlockingClient, bucket: str, rules: ReplicationRules) -> None:
-    """A configuration without rules is deleted. Raises CommandFailed."""
+    """Store the rules, or delete the configuration if it has none. Raises CommandFailed."""
     if rules.rules():
         put_document(server, bucket, "replication", rules.document())
     else:

@@ -41,7 +41,7 @@ async def repair(call: Call) -> Json:
 
 
 async def _require_listing(call: Call, bucket: BucketRecord) -> None:
-    """Raises AdminError AccessDenied unless the caller may list the versions below the prefix."""
+    """Check that the caller may list the versions below the prefix. Raises AdminError AccessDenied."""
     if not await call.may(LIST_VERSIONS, bucket, None, facts={"s3:prefix": call.query.get("prefix")}):
         raise AdminError("AccessDenied", f"The check needs {LIST_VERSIONS.action} for {bucket.name}.")
 
@@ -112,7 +112,10 @@ async def _targets(
 
 
 async def _authorize_target(call: Call, target: TargetState) -> None:
-    """The server lists its own buckets with its own rights, and the target can have another owner."""
+    """Check that the caller may list a target on this server.
+
+    The server lists its own buckets with its own permissions, and the target can have another owner.
+    """
     is_remote = target.target in replication_settings(call.services.settings).targets
     if not is_remote and (local := await call.services.metadata.bucket(target.target)) is not None:
         await _require_listing(call, local)

@@ -26,7 +26,7 @@ class ContentCheck:
     """The methods raise ClientError, and StorageFault if the version cannot be read."""
 
     def __init__(self, services: Services, destination: Destination, record: ObjectRecord, copy: str) -> None:
-        """``copy``: the version id at the target."""
+        """Prepare to compare ``record`` with its copy, whose version id at the target is ``copy``."""
         self._services = services
         self._destination = destination
         self._record = record
@@ -60,7 +60,10 @@ class ContentCheck:
         return tags == dict(tag_pairs(self._record.properties.tags))
 
     def _has_same_retention(self, headers: Mapping[str, str], lock: Lock) -> bool:
-        """A copy without a retention of its own can have the default retention of its bucket."""
+        """Whether the copy has the retention of its source.
+
+        A copy without a retention of its own can have the default retention of its bucket.
+        """
         if lock.until is None or lock.until <= self._services.clock():
             return True
         try:
@@ -71,7 +74,10 @@ class ContentCheck:
         return is_same_time and headers.get("x-amz-object-lock-mode") == lock.mode
 
     async def _has_same_bytes(self) -> bool:
-        """One side is read after the other, so that no connection is idle while a disk is slow."""
+        """Whether the copy has the bytes of its source.
+
+        One side is read after the other, so that no connection is idle while a disk is slow.
+        """
         destination = self._destination
         record = self._record
         async with contextlib.aclosing(self._services.objects.read(record)) as pieces:
@@ -95,7 +101,10 @@ def _user_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
 
 
 def _is_same_header(name: str, stored: str, received: str | None) -> bool:
-    """A stored value has a character for each byte, or is text if it was imported."""
+    """Whether the copy has the stored value of a header.
+
+    A stored value has a character for each byte, or is text if it was imported.
+    """
     if received is None:
         return False
     if name == "expires":  # servers write the date in their own form

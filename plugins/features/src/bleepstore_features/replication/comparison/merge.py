@@ -135,7 +135,7 @@ class Merge:
         """The position on the target's page of the previous version of the same key."""
 
     async def run(self) -> bool:
-        """Returns whether more versions follow. Raises ClientError."""
+        """Compare the next versions. Returns whether more versions follow. Raises ClientError."""
         cursor = self._cursor
         copies = self._copies
         while True:

@@ -34,5 +34,5 @@ def wait_until_ready(server: BlockingClient, copy: Json, noun: str, *path: str) 
 
 
 def contents(copy: Json) -> str:
-    """``2 objects, 1.5 KiB``."""
+    """Describe the size of a copy: ``2 objects, 1.5 KiB``."""
     return f"{counted(copy['objects'], 'object')}, {format_bytes(copy['bytes'])}"

@@ -18,7 +18,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if the user does not confirm."""
+    """Remove a snapshot. The exit code is FOUND if the user does not confirm."""
     snapshot = f"{options.bucket}@{options.name}"
     question = f"Remove the snapshot {snapshot}? Objects that are only in this snapshot are lost."
     if not options.yes and not confirm(question, f"to remove the snapshot {snapshot}, confirm with --yes"):

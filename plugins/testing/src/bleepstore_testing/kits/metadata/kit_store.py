@@ -94,7 +94,7 @@ class Store:
     # --- buckets and objects ----------------------------------------------------------------------------
 
     async def make_bucket(self, name: str = "bucket", owner: str = OWNER, **values: Any) -> BucketRecord:
-        """CreateBucket."""
+        """Apply CreateBucket."""
         made = await self.apply(c.CreateBucket, name=name, owner=owner, region="us-east-1", **values)
         assert isinstance(made, BucketRecord)
         return made
@@ -109,7 +109,7 @@ class Store:
         blob: str | None = None,
         **values: Any,
     ) -> Committed:
-        """CommitObject."""
+        """Apply CommitObject."""
         values.setdefault("etag", f"etag-of-{self._ids + 1}")
         values.setdefault("properties", ObjectProperties(owner=OWNER))
         content = self.content(size, data, blob)
@@ -123,19 +123,19 @@ class Store:
     async def put_document(
         self, bucket: BucketRecord, key: str, name: str, body: bytes | None, **values: Any
     ) -> None:
-        """PutObjectDocument, by default of the latest version."""
+        """Apply PutObjectDocument, by default of the latest version."""
         values.setdefault("version", None)
         await self.apply(c.PutObjectDocument, bucket=bucket.id, key=key, name=name, body=body, **values)
 
     async def copy(self, bucket: BucketRecord, key: str, source: ObjectRecord, **values: Any) -> Committed:
-        """CopyObject."""
+        """Apply CopyObject."""
         kept = ObjectProperties(owner=OWNER, attributes=source.properties.attributes)
         values.setdefault("properties", kept)
         values |= {"source": source_of(source), "etag": source.etag}
         return await self.commit(c.CopyObject, bucket=bucket.id, key=key, **values)
 
     async def delete(self, bucket: BucketRecord, key: str, **values: Any) -> bool:
-        """DeleteObject. Returns whether the object existed."""
+        """Apply DeleteObject. Returns whether the object existed."""
         deleted = await self.apply(c.DeleteObject, bucket=bucket.id, key=key, **values)
         assert isinstance(deleted, Deleted)
         return deleted.was_there
@@ -164,7 +164,7 @@ class Store:
     async def begin(
         self, bucket: BucketRecord, key: str, upload: str | None = None, **values: Any
     ) -> UploadRecord:
-        """CreateUpload. Ids rise with time, as all ids of the server do."""
+        """Apply CreateUpload. Ids rise with time, as all ids of the server do."""
         attributes = Attributes(headers={"content-type": "text/plain"})
         values["upload"] = upload or f"upload-{self._ids:08}"
         values.setdefault("properties", ObjectProperties(owner=OWNER, attributes=attributes))
@@ -182,14 +182,14 @@ class Store:
         blob: str | None = None,
         token: str | None = None,
     ) -> Committed:
-        """CommitPart."""
+        """Apply CommitPart."""
         content = replace(self.content(size, data, blob), token=token)
         return await self.commit(c.CommitPart, **_part_of(upload, number), content=content)
 
     async def copy_part(
         self, upload: UploadRecord, number: int, source: ObjectRecord, start: int, length: int
     ) -> Committed:
-        """CopyPart."""
+        """Apply CopyPart."""
         span = {"source": source_of(source), "start": start, "length": length}
         return await self.commit(c.CopyPart, **_part_of(upload, number), **span)
 
@@ -203,7 +203,7 @@ class Store:
     async def complete(
         self, bucket: BucketRecord, upload: UploadRecord, *runs: tuple[int, int], **values: Any
     ) -> Committed:
-        """CompleteUpload of these ranges of parts, with the current generation of the upload."""
+        """Apply CompleteUpload of these ranges of parts, with the current generation of the upload."""
         now = await self.upload(bucket, upload)
         named = {number for first, last in runs for number in range(first, last + 1)}
         parts = [part for part in await self.engine.parts(now.segments) if part.number in named]
@@ -238,7 +238,7 @@ class Store:
         return await self.object(bucket, key)
 
     async def abort(self, upload: UploadRecord) -> None:
-        """AbortUpload."""
+        """Apply AbortUpload."""
         await self.apply(c.AbortUpload, bucket=upload.bucket, key=upload.key, upload=upload.id)
 
     # --- reads ------------------------------------------------------------------------------------------
@@ -248,7 +248,7 @@ class Store:
         return sorted(found.blob for found in await self.engine.garbage(10_000))
 
     async def forget(self, *blobs: str) -> None:
-        """ForgetGarbage."""
+        """Apply ForgetGarbage."""
         await self.apply(c.ForgetGarbage, blobs=blobs)
 
     async def listing(
@@ -344,7 +344,7 @@ def source_of(found: ObjectRecord) -> c.Source:
 
 
 class refused:
-    """``with refused(Reason.X):`` checks that the block raises Refused with this reason."""
+    """Checks that a block raises Refused with a reason: ``with refused(Reason.X):``."""
 
     def __init__(self, reason: Reason) -> None:
         self._reason = reason

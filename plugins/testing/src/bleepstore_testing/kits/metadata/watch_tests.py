@@ -15,7 +15,7 @@ NEVER = 1 << 60
 
 
 def reads_of(store: Store) -> WatchReads:
-    """Skips the test for an engine without watches."""
+    """The engine's reads for watches. Skips the test for an engine without watches."""
     if store.engine.watch_reads is None:
         pytest.skip("the engine does not watch buckets")
     return store.engine.watch_reads

@@ -14,7 +14,7 @@ HEIR = "fedcba9876543210fedcba9876543210"
 
 
 class ClaimTests(CloudKit):
-    """``claim`` changes the store that owns the objects, and not the objects."""
+    """Tests that ``claim`` changes the store that owns the objects, and not the objects."""
 
     async def heir(self, make_backend: StorageFactory, *, claims: int = 1) -> NativeBackend | None:
         """Claim the objects for a new store and start it. ``None`` if the backend does not support this."""

@@ -91,7 +91,10 @@ class PublishingTests(CloudKit):
     async def expect_cut_off(
         self, storage: StorageBackend, name: str, before: Collection[str], data: bytes
     ) -> None:
-        """Only the whole object may be left: ``discard`` must not delete what the core may need."""
+        """Check what an interrupted write has left.
+
+        Only the whole object may be left: ``discard`` must not delete what the core may need.
+        """
         assert isinstance(storage, NativeBackend)
         place = storage.name_of(BUCKET, f"blobs/{name}")
         found = await storage.stat(place)

@@ -65,7 +65,7 @@ def ledger(pytestconfig: pytest.Config) -> Ledger:
 
 @pytest.fixture(scope="session")
 def make_client(endpoint: str, target: Target, ledger: Ledger) -> Callable[..., Client]:
-    """``make_client(account=None, **config)`` creates a client. The default is the first account."""
+    """A function ``(account=None, **config)`` that creates a client, by default for the first account."""
 
     def make(account: Account | None = None, **options: Any) -> Client:
         return ledger.watch(connect(endpoint, target, account or target.first, **options))
@@ -98,7 +98,7 @@ def anonymous(endpoint: str, target: Target) -> Client:
 
 @pytest.fixture
 def unprivileged(s3: Client, other: Client, make_bucket: MakeBucket) -> None:
-    """Skip the test if the first account has rights to buckets of others, unlike all accounts of AWS."""
+    """Skip the test if the first account has permissions to buckets of others, unlike all accounts of AWS."""
     try:
         s3.head_bucket(Bucket=make_bucket(other))
     except ClientError:
@@ -117,7 +117,10 @@ def one_region(endpoint: str, target: Target) -> None:
 
 @pytest.fixture
 def make_bucket(s3: Client, target: Target) -> Iterator[MakeBucket]:
-    """``make_bucket(client=s3, name=None, **parameters)`` creates a bucket and deletes it after the test."""
+    """A function ``(client=s3, name=None, **parameters)`` that creates a bucket.
+
+    The bucket is deleted after the test.
+    """
     made: list[tuple[Client, str]] = []
 
     def make(client: Client = s3, name: str | None = None, **parameters: Any) -> str:

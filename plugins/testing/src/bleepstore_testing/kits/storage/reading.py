@@ -47,7 +47,7 @@ def new_name() -> str:
 
 @functools.lru_cache(maxsize=16)  # many tests need the same large ones
 def random_bytes(size: int, seed: int = 0) -> bytes:
-    """``size`` random bytes, always the same for a seed."""
+    """Return ``size`` random bytes, always the same for a seed."""
     return random.Random(seed).randbytes(size)  # noqa: S311 - no secret
 
 

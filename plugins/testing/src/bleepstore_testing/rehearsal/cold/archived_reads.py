@@ -39,7 +39,10 @@ async def guard_archive(x: Exchange, handler: Handler) -> Reply:
 
 
 async def guard_replaced(x: Exchange) -> None:
-    """Raises S3Error InvalidObjectState if an archived object has replaced the one that was being read."""
+    """Refuse an archived object that has replaced the one that was being read.
+
+    Raises S3Error InvalidObjectState.
+    """
     if x.source is not None:
         await _require_copy(x, x.source.object, _COLD_SOURCE)
     elif x.method != "HEAD":

@@ -73,7 +73,7 @@ def _tier(request: RestoreRequest) -> str:
 
 
 def _duration(storage_class: str, tier: str) -> int:
-    """Milliseconds."""
+    """The time that a restore takes, in milliseconds."""
     if storage_class not in ARCHIVE_CLASSES:
         message = "Restore is not allowed for the object's current storage class"
         raise S3Error("InvalidObjectState", message, StorageClass=storage_class)

@@ -19,7 +19,10 @@ class _Turns(WeakKeyDictionary[ActiveFault, tuple[asyncio.Lock, asyncio.Lock]]):
 
 
 async def limit_bandwidth(match: Match, handler: Handler, x: Exchange) -> Reply:
-    """A request counts only if it or its reply has a body."""
+    """Slow down the bodies of a request and its reply.
+
+    A request counts only if it or its reply has a body.
+    """
     turns: _Turns = x.services.shared.setdefault(_Turns, _Turns())
     uploads, downloads = turns.setdefault(match.active, (asyncio.Lock(), asyncio.Lock()))
     upload = _Transfer(match, uploads)

@@ -16,7 +16,10 @@ from bleepstore_testing.rehearsal.request_log import RequestLog
 
 
 async def error_in_body(match: Match, x: Exchange, handler: Handler) -> Reply:
-    """If the fault affects the request, the operation is not run."""
+    """Reply with status 200 and an error document.
+
+    If the fault affects the request, the operation is not run.
+    """
     if not match.take():
         return await handler(x)
     error = error_of(match.fault, x)

@@ -19,7 +19,10 @@ from bleepstore_testing.rehearsal.faults.fault_errors import error_of
 
 
 async def fail_keys(match: Match, x: Exchange, handler: Handler) -> Reply:
-    """The request counts once, and only if it would delete a matching key."""
+    """Make the deletion of matching keys fail.
+
+    The request counts once, and only if it would delete a matching key.
+    """
     services = x.services
     x.services = replace(services, objects=cast(ObjectStore, _RefusingStore(services.objects, match)))
     try:

@@ -41,7 +41,7 @@ _USUAL_CODES = {
 
 
 def read_fault(content: Json, services: Services) -> Fault:
-    """Raises AdminError InvalidArgument."""
+    """Read and validate the members of CreateFault. Raises AdminError InvalidArgument."""
     members = {name: value for name, value in content.items() if value is not None}
     operations = _operations(members.pop("operation"), services) if "operation" in members else []
     for name, value in members.items():

@@ -47,7 +47,7 @@ async def inject(x: Exchange, handler: Handler) -> Reply:
 
 
 async def _run(x: Exchange, matches: list[Match], handler: Handler) -> Reply:
-    """Steps 1 to 3."""
+    """Run the handler with the faults before and after it, which are steps 1 to 3."""
     for match in matches:
         if match.fault.when != "after":
             await _act(match)

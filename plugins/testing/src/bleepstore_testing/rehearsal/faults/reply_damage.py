@@ -19,7 +19,10 @@ log = logging.getLogger("bleepstore.rehearsal")
 
 
 async def damage_reply(matches: Iterable[Match], x: Exchange, reply: Reply) -> Reply:
-    """Only one fault truncates a reply, and only one corrupts it. The others wait for the next request."""
+    """Apply the faults that damage a reply.
+
+    Only one fault truncates a reply, and only one corrupts it. The others wait for the next request.
+    """
     taken: dict[str, int] = {}
     for match in matches:
         reply = _damage(match, x, reply, taken)
@@ -27,7 +30,9 @@ async def damage_reply(matches: Iterable[Match], x: Exchange, reply: Reply) -> R
 
 
 def _damage(match: Match, x: Exchange, reply: Reply, taken: dict[str, int]) -> Reply:
-    """A reply that ends before all offsets of the fault is not changed and not counted.
+    """Apply one fault to a reply.
+
+    A reply that ends before all offsets of the fault is not changed and not counted.
 
     ``taken``: the offsets of the effects that the reply has already. This fault adds its own.
     """

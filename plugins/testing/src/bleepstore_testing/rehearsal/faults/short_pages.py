@@ -37,7 +37,10 @@ _LIMITS = {
 
 
 async def short_page(match: Match, x: Exchange, handler: Handler) -> Reply:
-    """A request counts only if its page is cut off by the fault, so not for the last page."""
+    """Limit a listing to the page size of the fault.
+
+    A request counts only if its page is cut off by the fault, so not for the last page.
+    """
     size = match.fault.page_size
     assert size is not None
     if size >= _requested_size(x):
@@ -103,5 +106,5 @@ def _document(reply: Reply) -> bytes:
 
 
 def _substitute(reply: Reply, old: bytes, new: bytes) -> None:
-    """``old`` begins with a tag, so it cannot occur in a key, where ``<`` is escaped."""
+    # `old` begins with a tag, so it cannot occur in a key, where `<` is escaped.
     reply.body = _document(reply).replace(old, new, 1)

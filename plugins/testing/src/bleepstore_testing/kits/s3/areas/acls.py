@@ -1,4 +1,4 @@
-"""Access control lists, and the rights that they grant to others.
+"""Access control lists, and the permissions that they grant to others.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html (permissions, canned ACLs,
 predefined groups) and API_GetBucketAcl, API_PutBucketAcl, API_GetObjectAcl, API_PutObjectAcl in

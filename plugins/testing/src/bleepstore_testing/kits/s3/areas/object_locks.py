@@ -41,7 +41,7 @@ def put(s3, bucket, key="k", **parameters):
 
 
 def governed(**time):
-    """Parameters for a lock that a client with the right to bypass it can remove."""
+    """Parameters for a lock that a client with the permission to bypass it can remove."""
     return {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": after(**time or {"hours": 1})}
 
 

@@ -35,7 +35,7 @@ def complete(s3, upload, bodies):
 
 
 def check_part(s3, upload, part, body, status):
-    """boto3 compares the bytes with the checksum in the reply."""
+    # boto3 compares the bytes with the checksum in the reply.
     named = upload | {"PartNumber": part["PartNumber"], "ChecksumMode": "ENABLED"}
     reply = s3.get_part(**named)
     assert reply["Body"].read() == body
