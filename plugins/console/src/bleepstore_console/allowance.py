@@ -45,7 +45,8 @@ class Activity:
     def note(self, allowance: Allowance, now: float) -> None:
         """Record that a request of this person has made a step."""
         if allowance is not self._last:
-            self._last, self._other_at = allowance, self._last_at
+            self._last = allowance
+            self._other_at = self._last_at
         self._last_at = now
 
     def has_others(self, allowance: Allowance) -> bool:
@@ -100,7 +101,8 @@ class Allowance:
             except StopIteration as end:
                 return end.value  # type: ignore[no-any-return]
             finally:
-                error, now = None, monotonic()
+                error = None
+                now = monotonic()
                 self._worked += now - begun
                 self._activity.note(self, now)
             try:

@@ -13,8 +13,12 @@ from zlib import crc32
 
 FRAME = struct.Struct(">cI")
 """Kind and length of a frame from the query process."""
-MORE, LAST, FAILED = b"M", b"L", b"F"
-"""Kinds of frames: messages for the client, the last such messages, and code and text of an error as JSON."""
+MORE = b"M"
+"""The kind of a frame with messages for the client."""
+LAST = b"L"
+"""The kind of the frame with the last messages."""
+FAILED = b"F"
+"""The kind of a frame with the code and text of an error, as JSON."""
 RANGE = struct.Struct(">QQ")
 """Start and length of a read. The server answers with exactly these bytes of the object."""
 

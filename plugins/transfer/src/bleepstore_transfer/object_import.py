@@ -217,7 +217,8 @@ class Importer:
         """Ask a cluster once to record the times that undo needs. A node of an older release refuses it."""
         async with self._level_lock:
             if self._may_lack_level:
-                self._may_lack_level, services = False, self._services
+                self._may_lack_level = False
+                services = self._services
                 with suppress(MetadataBusy):
                     await services.metadata.apply(RecordWriteTimes(**services.stamp()))
 

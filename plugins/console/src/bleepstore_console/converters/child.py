@@ -35,7 +35,8 @@ def serve(convert: Callable[[bytes], bytes], max_seconds: float) -> None:
             content = requests.read(*REQUEST.unpack(header))
             signal.setitimer(signal.ITIMER_PROF, max_seconds)
             try:
-                is_converted, result = True, convert(content)
+                result = convert(content)
+                is_converted = True
             except Exception:
                 is_converted = False
                 result = b""

@@ -86,7 +86,8 @@ class ConverterPool:
             except OSError as error:
                 if str(error) != self._start_error:
                     log.warning("the console cannot %s: %s", self._purpose, error)
-                self._start_error, self._next_start = str(error), monotonic() + RETRY_INTERVAL
+                self._start_error = str(error)
+                self._next_start = monotonic() + RETRY_INTERVAL
         message = f"The server cannot {self._purpose}. Its log has the reason."
         raise ClientError(503, "ServiceUnavailable", message)
 

@@ -21,8 +21,10 @@ from bleepstore_console.rendering import render
 from bleepstore_console.shared_folders import own_folders
 from bleepstore_console.visitor import Visitor, screen
 
-WAIT, LONG_WAIT = 1.0, 30.0
-"""Seconds of search for a page, and for one whose visitor has asked for the complete result."""
+WAIT = 1.0
+"""Seconds of search for a page."""
+LONG_WAIT = 30.0
+"""Seconds of search if the visitor has asked for the complete result."""
 
 
 async def parts(visitor: Visitor, search: Search, wait: float) -> tuple[Search, list[Found], str | None]:

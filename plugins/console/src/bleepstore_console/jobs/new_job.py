@@ -22,8 +22,10 @@ from bleepstore_console.visitor import Visitor, screen
 MAX_FIELDS = MAX_CHOSEN + 20
 """The largest selection, and the fields of all actions."""
 POLL_INTERVAL = 0.05
-LISTING_WAIT, TURN_WAIT = 2.0, 30.0
-"""Seconds: for the server's list of a small job, and for other jobs of the account that list objects."""
+LISTING_WAIT = 2.0
+"""Seconds to wait for the server to list the objects of a small job."""
+TURN_WAIT = 30.0
+"""Seconds to wait for other jobs of the account that list objects."""
 STORAGE_CLASSES = ("STANDARD", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR")
 
 

@@ -90,7 +90,8 @@ async def show(visitor: Visitor) -> Response:
     if editor.account is None and editor.place.is_new:
         raise ClientError(403, "AccessDenied", "You may not see the users and policies of this server.")
     stored = await editor.place.read(visitor.client)
-    editor.text, editor.based_on = for_editing(stored.document), fingerprint(stored.document)
+    editor.text = for_editing(stored.document)
+    editor.based_on = fingerprint(stored.document)
     editor.is_configured |= stored.is_configured
     return await _page(visitor, editor)
 
@@ -98,7 +99,8 @@ async def show(visitor: Visitor) -> Response:
 async def submit(visitor: Visitor) -> Response:
     form = {name: str(text) for name, text in (await visitor.fields(FORM)).items()}
     editor = await _open(visitor)
-    editor.form, editor.based_on = form, form.get("based_on", "")
+    editor.form = form
+    editor.based_on = form.get("based_on", "")
     editor.text = form.get("document", "").replace("\r\n", "\n").lstrip("\ufeff").strip()
     result = "The example was not added" if form.get("do") == "example" else "Nothing was changed"
     try:
@@ -140,7 +142,8 @@ async def _check_unchanged(visitor: Visitor, editor: Editor) -> None:
     if editor.place.is_new and stored.document:
         raise ValueError("a policy with this name exists. Enter another name")
     if not editor.place.is_new and fingerprint(stored.document) != editor.based_on:
-        editor.based_on, editor.other_text = fingerprint(stored.document), for_editing(stored.document)
+        editor.other_text = for_editing(stored.document)
+        editor.based_on = fingerprint(stored.document)
         change = "changed" if stored.document else "deleted"
         raise ValueError(
             f"the policy was {change} after you opened it. To replace it, press the button again"

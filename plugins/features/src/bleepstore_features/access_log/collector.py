@@ -135,7 +135,9 @@ class Collector:
         """The waiting lines whose target is known, the targets, and how many lines were dropped."""
         waiting = self._waiting
         dropped = self._dropped
-        self._waiting, self._sizes, self._dropped = [], Counter(), 0
+        self._waiting = []
+        self._sizes = Counter()
+        self._dropped = 0
         taken = []
         targets = {}
         for at, of, text in waiting:

@@ -22,7 +22,9 @@ from bleepstore.xml.shapes import AccessControlPolicy, Grant, Grantee, LoggingEn
 
 from bleepstore_features.shared.report_writes import put_report
 
-EVENT_TIME, DELIVERY_TIME = DATE_SOURCES = ("EventTime", "DeliveryTime")
+EVENT_TIME = "EventTime"
+DELIVERY_TIME = "DeliveryTime"
+DATE_SOURCES = (EVENT_TIME, DELIVERY_TIME)
 
 
 class Target:

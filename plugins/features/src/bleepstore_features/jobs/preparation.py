@@ -46,7 +46,8 @@ class Preparer(AccountWorker):
     async def step(self) -> bool:
         record = await self.retries.next_job(self.statuses)
         if record is not None:
-            self.state, job = f"prepares job {record.id}", BatchJob(self.services, record)
+            job = BatchJob(self.services, record)
+            self.state = f"prepares job {record.id}"
             await self.attempt(job, _prepare(job))
         return record is not None
 

@@ -119,7 +119,8 @@ class Runner(Canceller):
                 self._running = job, task_requests(job.request.operation)
             job, request_of = self._running
             job.record = record
-            self.state, self.progress = f"runs job {record.id}", record.done / record.total
+            self.progress = record.done / record.total
+            self.state = f"runs job {record.id}"
             await self.attempt(job, self._run_batch(job, request_of))
         return record is not None
 

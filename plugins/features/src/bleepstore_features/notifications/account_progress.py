@@ -56,4 +56,5 @@ class StoredProgress:
         documents = {self._name: json.dumps(progress._asdict()).encode()}
         command = PutIamDocuments(**services.stamp(), documents=documents, unchanged={})
         await services.metadata.apply(command)
-        self._stored, self._next_save = progress, monotonic() + SAVE_INTERVAL
+        self._stored = progress
+        self._next_save = monotonic() + SAVE_INTERVAL

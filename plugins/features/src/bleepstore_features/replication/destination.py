@@ -50,8 +50,10 @@ class Destination:
         self.keep_encryption = keep_encryption
         self.identity = ""
         """Set by :meth:`probe` if the server is a BleepStore: it then keeps version ids, dates and order."""
-        self.start, self.day = "", DAY
-        """Set by :meth:`probe` if the server sends :data:`SERVER`."""
+        self.start = ""
+        """Identifies the start of the server. :meth:`probe` reads it from :data:`SERVER`, if that is sent."""
+        self.day = DAY
+        """The server's lifecycle day in milliseconds, from the same header."""
         self._source = source
         self._headers = headers or {}
 

@@ -77,7 +77,8 @@ class ReplicationCounts:
             statuses += (status for status in of_bucket if status.state != DISABLED)
             if len(statuses) >= MAX_RULES:
                 break
-        self._statuses, self._counted_at = statuses[:MAX_RULES], self._clock()
+        self._statuses = statuses[:MAX_RULES]
+        self._counted_at = self._clock()
         self._expires = self._counted_at + min(KEEP_FACTOR * (self._counted_at - begun), MAX_KEEP / 2)
 
 

@@ -196,7 +196,9 @@ class RemoteTarget:
             await self.aclose()
             self._client = None  # the next probe reads ca_file again
             raise
-        self._failure, self._probed_at, self.logged_state = None, monotonic(), WORKING
+        self._failure = None
+        self._probed_at = monotonic()
+        self.logged_state = WORKING
         self._pacing.succeeded("")
 
     @property

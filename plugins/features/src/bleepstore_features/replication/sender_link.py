@@ -130,7 +130,8 @@ class TargetLink:
         except BaseException:
             self.state = previous
             raise
-        self._error, self._record_at = text, monotonic() + RECORD_INTERVAL
+        self._error = text
+        self._record_at = monotonic() + RECORD_INTERVAL
         if state == WORKING:
             if self._is_logged:
                 log.info("%s works again", self.name)

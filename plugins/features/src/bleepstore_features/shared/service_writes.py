@@ -94,7 +94,9 @@ def service_access(
     identity = Identity(service=caller)
     permission = bucket_permission(action)
     x = Exchange()
-    x.services, x.now, x.authentication = services, services.clock(), Authentication(identity=identity)
+    x.services = services
+    x.now = services.clock()
+    x.authentication = Authentication(identity=identity)
     x.operation = Operation(name="PutObject", method="PUT", scope=Scope.OBJECT, permission=permission)
     x.method = "PUT"
     x.scheme = "https"

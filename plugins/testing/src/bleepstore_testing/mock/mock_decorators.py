@@ -135,7 +135,8 @@ def _cover_unittest_steps(kind: Any) -> None:
         tested.addClassCleanup(stack.close)  # it is added first, so it runs last
         _set_up_class(stack.enter_context(tested._mock_s3_use()), set_up_class.of(tested))
 
-    kind.run, kind.setUpClass = run_in_use, classmethod(set_up_class_in_use)
+    kind.run = run_in_use
+    kind.setUpClass = classmethod(set_up_class_in_use)
 
 
 def _cover_pytest_steps(kind: Any, scope: str) -> None:

@@ -90,7 +90,9 @@ class RequestLog:
     def clear(self) -> None:
         self._entries.clear()
         self._with_details.clear()
-        self._size, self._details_size, self._cleared = 0, 0, self.position
+        self._size = 0
+        self._details_size = 0
+        self._cleared = self.position
 
     @property
     def _before_first(self) -> int:

@@ -44,7 +44,8 @@ class Events:
         """
         reply = self._server._read_events(self._bucket, self._last, wait, self._arn)
         if reply["bucket"] != self._bucket_id:  # it was deleted and created again
-            self._records, self._bucket_id = [], reply["bucket"]
+            self._records = []
+            self._bucket_id = reply["bucket"]
         self._records += [event["record"] for event in reply["events"]]
         self._last = reply["position"]
         return float(reply["clock"])

@@ -48,7 +48,8 @@ class _Redirections:
         token = object()
         with self._lock:
             if not self._targets:
-                self._restore_botocore, self._variable = redirect(self), os.environ.get(VARIABLE)
+                self._restore_botocore = redirect(self)
+                self._variable = os.environ.get(VARIABLE)
                 self._prepare_child, spawn.get_preparation_data = (
                     spawn.get_preparation_data,
                     self._with_variable,

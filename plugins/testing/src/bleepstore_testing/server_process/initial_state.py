@@ -28,8 +28,10 @@ from bleepstore_testing.rehearsal.faults.active_faults import ActiveFaults
 from bleepstore_testing.rehearsal.request_log import RequestLog
 from bleepstore_testing.server.server import _INITIAL_STATE
 
-WRITE_TIMEOUT, POLL_INTERVAL = 1.0, 0.002
-"""Seconds for which a reset waits for running writes, and between two checks."""
+WRITE_TIMEOUT = 1.0
+"""Seconds for which a reset waits for running writes."""
+POLL_INTERVAL = 0.002
+"""Seconds between two checks for running writes."""
 TASK_DELAY = 0.1
 """Seconds after a reset until the background tasks start. A shorter test does not pay for their start."""
 

@@ -36,8 +36,10 @@ from bleepstore_features.replication.failures import unusable
 
 PARALLEL = 8
 """Suspects that the target is asked for at the same time."""
-SECONDS, MAX_FINDINGS = 2.0, 1000
-"""A call ends after this time or this number of findings, when the versions that it has begun are done."""
+SECONDS = 2.0
+"""A call ends after this time, when the versions that it has begun are done."""
+MAX_FINDINGS = 1000
+"""A call also ends after this number of findings."""
 _BEFORE_ALL = 1 << 63
 """This number is higher than the seq of any version."""
 
