@@ -1,11 +1,30 @@
-"""The background task for lifecycle rules.
+"""The background task that applies lifecycle rules, and so deletes objects.
 
-It checks a bucket after each midnight UTC, and after its rules changed. Its state is not stored. So after a
-restart all buckets with rules are checked again, which changes nothing if the last check was complete.
-The buckets of an account are checked one after the other. Accounts take turns after each page of versions.
+The *rules* of a bucket are its lifecycle configuration and its setting ``keep_deleted``. A *walk* goes once
+through the versions and the unfinished multipart uploads of one bucket, and does each action that was due
+when the walk was created. :class:`Rules` decides what is due. The actions are:
 
-Each removal contains the number of the record that the decision was based on. So an object that was
-overwritten in the meantime is kept, and an interrupted walk can start again.
+- Expire an object. With versioning enabled, this only adds a delete marker. Without, the data is deleted.
+- Permanently remove an older version, or a delete marker that is the only version of its key.
+- Change the storage class of a version.
+- Abort an upload.
+
+A bucket is walked after each midnight UTC, and after its rules changed. Progress is not stored. So after a
+restart all buckets with rules are walked again, which changes nothing if the last walk was complete. The
+buckets of an account are walked one after the other, and accounts take turns after each page.
+
+A due version is kept if it:
+
+- has changed since it was listed. Each command contains the *seq*, the number of the record on which the
+  decision was based, and the metadata engine refuses a mismatch.
+- is protected by object lock, which the engine also checks.
+- still has to be replicated.
+- has damaged metadata.
+
+A walk stops before its next batch of actions if the rules have changed. The task starts no walk if the rules
+are damaged, or while expiry is paused after a jump of the clock. With the setting ``lifecycle.paused``,
+``plugin.py`` does not start the task at all. After a full disk or a storage fault, the walk is repeated in a
+minute. Everything else that was skipped waits for the next regular walk.
 """
 
 from __future__ import annotations
@@ -13,10 +32,10 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
@@ -45,20 +64,21 @@ from bleepstore.upkeep.stored_rules import DOCUMENTS, PAGE, StoredRules, aged_ve
 from bleepstore_features.lifecycle.metrics import ACTIONS
 
 AT_ONCE = 100
-"""Maximum of concurrent removals, so that clients do not wait long for the writer of the database."""
+"""Maximum of actions in a batch, so that clients do not wait long for the writer of the database."""
 LOW_SPACE = 0.1
-"""With less than this part of the disk free, a walk does not give way to clients."""
+"""With less than this fraction of the disk free, a walk does not slow down for clients."""
 POLL_INTERVAL = 5.0
 """Seconds between two checks whether rules changed or a new day began."""
 PAUSED_INTERVAL = 1.0
 """Seconds between two checks whether expiry is still paused after a jump of the clock."""
 BUCKETS_PER_SECOND = 1000
-"""The pause after a round is one second for this many buckets, as configurations may change all the time."""
+"""After a search for due buckets, the task pauses for one second for this many buckets."""
 RETRY_INTERVAL = 60.0
 """Seconds until the next attempt after an error."""
 MAX_WALKS = 10
-"""Maximum of walks after a bucket was aged. One action can make another one due."""
+"""Maximum of walks in :func:`apply_now`."""
 REFUSED = "lifecycle-refused"
+"""The kind of problem that is reported if expired files cannot be deleted from a served folder."""
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -67,15 +87,8 @@ class RulesChanged(Exception):
     """The rules of the bucket were changed or deleted during the walk."""
 
 
-async def _is_space_low(services: Services) -> bool:
-    with suppress(StorageFault, OSError):
-        disk = {measure.name: measure.value for measure in await services.storage.measures()}
-        return disk.get("disk_free_bytes", 0) < LOW_SPACE * disk.get("disk_bytes", 0)
-    return False
-
-
 class Walk:
-    """Does what is due in a bucket when the walk starts."""
+    """One pass over a bucket, which does the due actions in batches and counts the results."""
 
     def __init__(
         self,
@@ -86,32 +99,39 @@ class Walk:
         *,
         paced: bool = True,
     ) -> None:
-        """``turns``: one slot for all walks of a process. ``paced``: give way to clients."""
-        self._turns = turns
-        self._is_paced = paced
-        self._has_turn = self._is_urgent = False
-        self._pacer = Pacer.of(services)
+        """Prepare a walk with the ``stored`` rules.
+
+        ``turns`` has one slot, which the walks of a process hold in turn. A ``paced`` walk slows down while
+        clients use the server.
+        """
         self._services = services
         self._bucket = bucket
         self._stored = stored
+        self._turns = turns
+        self._has_turn = False
+        self._pacer = Pacer.of(services)
+        self._is_paced = paced
+        self._is_urgent = False
+        """Whether the current turn runs at full speed."""
+        self._batch: list[Callable[[], Awaitable[Any]]] = []
+        """The actions that are due and have not been started."""
+
         self.now = services.clock()
-        self._waiting: list[Callable[[], Awaitable[Any]]] = []
-        self.seen = 0
-        """Number of checked versions."""
+        """The time that decides what is due, for the whole walk."""
+        self.versions_checked = 0
         self.done: Counter[Action] = Counter()
-        self.left = 0
-        """Number of due actions that were refused because the version changed, ended, is locked, or waits
-        for replication."""
-        self.without_room = 0
-        """Number of due actions that failed because the disk is full. The walk continues, because removing
-        older versions frees space."""
+        self.skipped = 0
+        """Number of due actions whose version or upload has changed, is gone, is locked, or waits for
+        replication."""
+        self.failed_on_full_disk = 0
+        """Number of due actions that failed because the disk is full."""
         self.damaged = 0
         """Number of keys and uploads that were skipped because their metadata is damaged."""
-        self.refusal = ""
-        """The last cause for which a served folder refused a removal. The walk continues."""
+        self.folder_refusal = ""
+        """The last reason for which a served folder refused to delete a file, or ``""``."""
 
     async def run(self) -> None:
-        """Raises RulesChanged and the errors of the engines."""
+        """Do all due actions. Raises RulesChanged, and the errors of the metadata engine and the storage."""
         rules = await self._stored.read_in_turns(self._services.settings.lifecycle.day)
         try:
             await self._begin_turn()
@@ -119,9 +139,175 @@ class Walk:
         finally:
             self._end_turn()
 
+    # Finding the due actions
+
+    async def _walk(self, rules: Rules) -> None:
+        # The bucket came from a listing, which does not verify row checksums. This read does.
+        await self._services.metadata.bucket(self._bucket.name)
+
+        await self._walk_versions(rules)
+        await self._walk_uploads(rules)
+        await self._run_batch()  # the last one, which is not full
+
+    async def _walk_versions(self, rules: Rules) -> None:
+        metadata = self._services.metadata
+        async for row, version in aged_versions(metadata, self._bucket, rules, skipped=self._count_damaged):
+            self.versions_checked += 1
+            due = rules.due(version, self.now)
+            if due is not None and not await self._must_skip(row):
+                await self._add_to_batch(partial(self._act, due, row))
+
+            if self.versions_checked % PAGE == 0:
+                await self._next_turn()
+
+    async def _walk_uploads(self, rules: Rules) -> None:
+        uploads_checked = 0
+        async for listed in uploads(self._services.metadata, self._bucket):
+            # The listing is not verified either, and a damaged date could make a new upload look old.
+            upload = await self._verified_upload(listed)
+            if upload is not None:
+                expiration = rules.upload_expiration(upload.key, upload.created)
+                if expiration is not None and expiration.at <= self.now:
+                    await self._add_to_batch(partial(self._abort, upload))
+
+            uploads_checked += 1
+            if uploads_checked % PAGE == 0:
+                await self._next_turn()
+
+    async def _verified_upload(self, listed: UploadRecord) -> UploadRecord | None:
+        """Read a listed upload again. Returns ``None`` if it is damaged, completed or gone."""
+        try:
+            bucket, upload = await self._services.metadata.upload(self._bucket.name, listed.key, listed.id)
+        except MetadataDamaged:
+            self._count_damaged()
+            return None
+
+        if bucket is None or bucket.id != self._bucket.id:  # a new bucket can have the same name
+            return None
+        if upload is None or upload.completed:
+            return None
+        return upload
+
+    async def _must_skip(self, row: AgedVersion) -> bool:
+        """Whether a version waits for replication, or damage hides whether it does. Counts both cases."""
+        try:
+            is_queued = await self._awaits_replication(row)
+        except MetadataDamaged:
+            self._count_damaged()
+            return True
+
+        if is_queued:
+            self.skipped += 1
+        return is_queued
+
+    async def _awaits_replication(self, row: AgedVersion) -> bool:
+        """Whether the replication status is PENDING or FAILED. As on AWS, no rule acts on such a version."""
+        metadata = self._services.metadata
+        # Read the bucket again, because replication may have been configured during the walk.
+        bucket = await metadata.bucket(self._bucket.name)
+        if bucket is None or REPLICATION not in bucket.documents or metadata.replication is None:
+            return False
+        return await metadata.replication.is_queued(self._bucket.id, row.key, row.seq)
+
+    def _count_damaged(self, count: int = 1) -> None:
+        self.damaged += count
+
+    # Doing the actions
+
+    async def _add_to_batch(self, action: Callable[[], Awaitable[Any]]) -> None:
+        """Add an action, and run the batch if it is full. Batches shrink while clients use the server."""
+        self._batch.append(action)
+        scale = 1 if self._is_urgent else self._pacer.scale
+        if len(self._batch) >= AT_ONCE * scale:
+            await self._run_batch()
+            await self._pace()
+
+    async def _run_batch(self) -> None:
+        """Do the collected actions concurrently. Raises the errors of :meth:`run`."""
+        batch = self._batch
+        self._batch = []
+        if not batch:
+            return
+
+        # Compare the rules right before each batch. If a user removes a wrong rule, at most one more batch
+        # is deleted, and not the rest of the bucket.
+        current_rules = await stored_rules(self._services.metadata, self._bucket.id)
+        if current_rules != self._stored:
+            raise RulesChanged
+
+        results = await asyncio.gather(*(action() for action in batch), return_exceptions=True)
+        for result in results:
+            self._count_result(result)
+
+    def _count_result(self, result: Action | BaseException) -> None:
+        """Count the result of an action, or raise it if it is an error that must stop the walk."""
+        if isinstance(result, Refused):
+            self.skipped += 1
+        elif isinstance(result, MetadataDamaged):
+            self._count_damaged()
+        elif isinstance(result, MetadataFull):
+            # The walk continues, because removing older versions frees space.
+            self.failed_on_full_disk += 1
+        elif isinstance(result, AccessRefused | ReadOnly) and self._services.objects.is_watched:
+            # The store serves an ordinary folder, in which other files may still be deletable.
+            self.folder_refusal = str(result)
+        elif isinstance(result, BaseException):
+            raise result
+        else:
+            self.done[result] += 1
+
+    async def _act(self, due: Due, row: AgedVersion) -> Action:
+        """Do the action that is due for a version, and return it."""
+        if due.action is Action.CHANGE_CLASS:
+            await self._change_class(row, due.storage_class)
+        else:
+            await self._delete(row, due.action)
+        return due.action
+
+    async def _change_class(self, row: AgedVersion, storage_class: str) -> None:
+        command = PutObjectDocument(
+            **self._command_fields(row.key),
+            version=_version_id(row),
+            seq=row.seq,
+            name="class",
+            body=storage_class.encode(),
+        )
+        await self._services.metadata.apply(command)
+
+    async def _delete(self, row: AgedVersion, action: Action) -> None:
+        # Like a client's DELETE, the command removes a version permanently if it has a version id. Without
+        # one, it deletes the object, which in a bucket with versioning adds a delete marker.
+        version_id = None if action is Action.EXPIRE else _version_id(row)
+
+        conditions = {"seq": row.seq}
+        if action is Action.REMOVE_VERSION and not row.marker:
+            # It must still be an older version. A client may have restored it by removing the delete marker
+            # above it, which does not change its seq.
+            conditions["latest"] = 0
+
+        command = DeleteObject(
+            **self._command_fields(row.key),
+            version=version_id,
+            match=conditions,
+            event="s3:LifecycleExpiration",
+        )
+        await self._services.objects.remove(self._bucket, command)
+
+    async def _abort(self, upload: UploadRecord) -> Action:
+        fields = self._command_fields(upload.key)
+        command = AbortUpload(**fields, upload=upload.id, generation=upload.generation)
+        await self._services.objects.abort_upload(self._bucket, upload, command)
+        return Action.ABORT_UPLOAD
+
+    def _command_fields(self, key: str) -> dict[str, Any]:
+        """The fields that all commands share: a new id, the time, the bucket and the key."""
+        return {**self._services.stamp(), "bucket": self._bucket.id, "key": key}
+
+    # Sharing the server with clients and other walks
+
     async def _begin_turn(self) -> None:
         await self._turns.acquire(self._bucket.owner)
-        self._has_turn = True
+        self._has_turn = True  # before the next await, so that a cancelled walk releases the slot
         self._is_urgent = not self._is_paced or await _is_space_low(self._services)
 
     def _end_turn(self) -> None:
@@ -129,235 +315,168 @@ class Walk:
             self._has_turn = False
             self._turns.release(self._bucket.owner)
 
-    async def _pace(self) -> None:
-        await (next_turn() if self._is_urgent else self._pacer.pace())
-
     async def _next_turn(self) -> None:
         """Let clients and the walks of other accounts continue."""
         await self._pace()
         self._end_turn()
         await self._begin_turn()
 
-    async def _walk(self, rules: Rules) -> None:
-        metadata = self._services.metadata
-        await metadata.bucket(self._bucket.name)  # checks its row, which came from a listing
-        async for row, version in aged_versions(metadata, self._bucket, rules, skipped=self._skip):
-            self.seen += 1
-            due = rules.due(version, self.now)
-            if due is not None and not await self._must_wait(row):
-                await self._add(partial(self._act, due, row))
-            if self.seen % PAGE == 0:
-                await self._next_turn()
-        count = 0
-        async for listed in uploads(metadata, self._bucket):
-            upload = await self._checked(listed)
-            due = None if upload is None else rules.upload_expiration(upload.key, upload.created)
-            if upload is not None and due is not None and due.at <= self.now:
-                await self._add(partial(self._abort, upload))
-            if (count := count + 1) % PAGE == 0:
-                await self._next_turn()
-        await self._finish()
-
-    def _skip(self, count: int = 1) -> None:
-        self.damaged += count
-
-    async def _checked(self, listed: UploadRecord) -> UploadRecord | None:
-        try:
-            bucket, upload = await self._services.metadata.upload(self._bucket.name, listed.key, listed.id)
-        except MetadataDamaged:
-            self._skip()
-            return None
-        return upload if bucket and bucket.id == self._bucket.id and upload and not upload.completed else None
-
-    async def _must_wait(self, row: AgedVersion) -> bool:
-        """It counts the versions that must."""
-        try:
-            is_queued = await self._awaits_replication(row)
-        except MetadataDamaged:
-            self._skip()
-            return True
-        self.left += is_queued
-        return is_queued
-
-    async def _awaits_replication(self, row: AgedVersion) -> bool:
-        """Rules do not act on versions with the replication status PENDING or FAILED, as on AWS."""
-        metadata = self._services.metadata
-        bucket = await metadata.bucket(self._bucket.name)  # it may have got rules during the walk
-        if bucket is None or REPLICATION not in bucket.documents or metadata.replication is None:
-            return False
-        return await metadata.replication.is_queued(self._bucket.id, row.key, row.seq)
-
-    async def _add(self, work: Callable[[], Awaitable[Any]]) -> None:
-        self._waiting.append(work)
-        if len(self._waiting) >= AT_ONCE * (1 if self._is_urgent else self._pacer.scale):
-            await self._finish()
-            await self._pace()
-
-    async def _finish(self) -> None:
-        """Do the waiting actions if the rules are still the same. Raises the errors of :meth:`run`."""
-        waiting, self._waiting = self._waiting, []
-        if not waiting:
-            return
-        if await stored_rules(self._services.metadata, self._bucket.id) != self._stored:
-            raise RulesChanged
-        for result in await asyncio.gather(*(work() for work in waiting), return_exceptions=True):
-            if isinstance(result, Refused):
-                self.left += 1
-            elif isinstance(result, MetadataDamaged):
-                self._skip()
-            elif isinstance(result, MetadataFull):
-                self.without_room += 1
-            elif isinstance(result, AccessRefused | ReadOnly) and self._services.objects.is_watched:
-                self.refusal = str(result)
-            elif isinstance(result, BaseException):
-                raise result
-            else:
-                self.done[result] += 1
-
-    async def _act(self, due: Due, row: AgedVersion) -> Action:
-        version = None if due.action is Action.EXPIRE else row.version or "null"
-        common = self._common(row.key)
-        if due.action is Action.CHANGE_CLASS:
-            name = "class"
-            body = due.storage_class.encode()
-            command = PutObjectDocument(**common, version=version, seq=row.seq, name=name, body=body)
-            await self._services.metadata.apply(command)
+    async def _pace(self) -> None:
+        """Pause according to the load from clients. An urgent walk only yields to the event loop."""
+        if self._is_urgent:
+            await next_turn()
         else:
-            match = {"seq": row.seq}
-            if due.action is Action.REMOVE_VERSION and not row.marker:
-                match["latest"] = 0  # a client may have restored it by removing the delete marker
-            delete = DeleteObject(**common, version=version, match=match, event="s3:LifecycleExpiration")
-            await self._services.objects.remove(self._bucket, delete)
-        return due.action
+            await self._pacer.pace()
 
-    async def _abort(self, upload: UploadRecord) -> Action:
-        command = AbortUpload(**self._common(upload.key), upload=upload.id, generation=upload.generation)
-        await self._services.objects.abort_upload(self._bucket, upload, command)
-        return Action.ABORT_UPLOAD
 
-    def _common(self, key: str) -> dict[str, Any]:
-        services = self._services
-        return {**services.stamp(), "bucket": self._bucket.id, "key": key}
+def _version_id(row: AgedVersion) -> str:
+    return row.version or "null"
+
+
+async def _is_space_low(services: Services) -> bool:
+    """Whether the storage is known to have less than :data:`LOW_SPACE` free."""
+    with suppress(StorageFault, OSError):
+        disk = {measure.name: measure.value for measure in await services.storage.measures()}
+        return disk.get("disk_free_bytes", 0) < LOW_SPACE * disk.get("disk_bytes", 0)
+    return False
+
+
+class _DayAndRules(NamedTuple):
+    """A bucket is due for a walk if one of these values has changed since its last walk."""
+
+    day: int
+    rules_hash: int
 
 
 class Lifecycle:
+    """Decides which buckets are due, and runs their walks."""
+
     def __init__(self) -> None:
-        self._walked: dict[int, tuple[int, int]] = {}
-        """The last complete check of each bucket, by its id: the day, and the hash of the rules."""
+        self._walked: dict[int, _DayAndRules] = {}
+        """The last walk that needs no retry, by bucket id."""
         self._turns = Slots(1)
         self._refusals: dict[int, tuple[str, str]] = {}
-        """The owner and the cause for each bucket whose expired files cannot be deleted, by its id."""
+        """The owner and the reason for each bucket whose expired files cannot be deleted, by bucket id."""
 
     async def run(self, services: Services) -> None:
-        """Check buckets whenever the day or a configuration changes. Each account has its own task."""
-        metadata = services.metadata
-        length = services.settings.lifecycle.day
-        checks: dict[str, asyncio.Task[None]] = {}
+        """Walk the due buckets whenever the day or a configuration changes, until cancelled."""
+        tasks: dict[str, asyncio.Task[None]] = {}  # at most one for each account
         try:
             while True:
                 await _wait_for_trusted_clock(services)
-                state = metadata.iam_seq, services.clock() // length
-                total, due = await self._due(services)
-                for owner in due.keys() - checks.keys():
-                    checks[owner] = asyncio.create_task(self._check_and_rest(services, due[owner]))
-                await asyncio.sleep(total / BUCKETS_PER_SECOND)
-                while not (ended := [owner for owner, check in checks.items() if check.done()]):
-                    if state != (metadata.iam_seq, services.clock() // length):
-                        break
-                    await asyncio.sleep(min(POLL_INTERVAL, length / 4000))
-                for owner in ended:
-                    checks.pop(owner).result()
+
+                # Read this before the search. Otherwise a change during the search would go unnoticed.
+                trigger = _search_trigger(services)
+                bucket_count, due_by_owner = await self._find_due_buckets(services)
+                for owner in due_by_owner.keys() - tasks.keys():
+                    tasks[owner] = asyncio.create_task(self._run_account(services, due_by_owner[owner]))
+
+                # Configurations may change all the time, and each search lists all buckets.
+                await asyncio.sleep(bucket_count / BUCKETS_PER_SECOND)
+                await _wait_for_change(services, trigger, tasks.values())
+
+                finished_owners = [owner for owner, task in tasks.items() if task.done()]
+                for owner in finished_owners:
+                    tasks.pop(owner).result()  # raises the task's error, if it has one
         finally:
-            await cancel_all(checks.values())
+            await cancel_all(tasks.values())
 
     async def round(self, services: Services) -> tuple[int, bool]:
-        """Check the buckets that are due, and wait for the end.
+        """Walk the due buckets once, one account after the other.
 
-        Returns the number of all buckets, and whether all checks were complete.
+        Returns the number of all buckets, and whether no walk needs a retry.
         """
-        total, due = await self._due(services)
-        results = [await self._check(services, buckets) for buckets in due.values()]
-        return total, all(results)
+        bucket_count, due_by_owner = await self._find_due_buckets(services)
+        results = [await self._walk_buckets(services, buckets) for buckets in due_by_owner.values()]
+        return bucket_count, all(results)
 
-    async def _due(self, services: Services) -> tuple[int, dict[str, list[BucketRecord]]]:
-        """The number of all buckets, and by owner those whose rules changed, or all after midnight."""
-        total = 0
-        found = set[int]()
-        due = dict[str, list[BucketRecord]]()
+    async def _find_due_buckets(self, services: Services) -> tuple[int, dict[str, list[BucketRecord]]]:
+        """Return the number of all buckets, and the due buckets by owner."""
+        bucket_count = 0
+        ids_with_rules = set[int]()
+        due_by_owner = dict[str, list[BucketRecord]]()
         async for bucket in readable_buckets(services):
-            total += 1
-            if DOCUMENTS.isdisjoint(bucket.documents):
+            bucket_count += 1
+            has_no_rules = DOCUMENTS.isdisjoint(bucket.documents)
+            if has_no_rules:
                 continue
             await next_turn()
+
             if KEEP_DELETED in bucket.documents:
+                # The rule of `keep_deleted` stays after the setting is turned off. Drop it if a client has
+                # enabled versioning since then, because that client's versions must not expire.
                 with suppress(MetadataDamaged):
                     await forget_if_versioned(services, bucket.id)
+
             stored = await _intact_rules(services, bucket)
             if stored is None:
                 continue
-            found.add(bucket.id)
-            if self._walked.get(bucket.id) != _state(services, stored):
-                due.setdefault(bucket.owner, []).append(bucket)
-        for deleted in self._walked.keys() - found:
-            del self._walked[deleted]
-            await self._set_refusal(services, deleted, None)
-        return total, due
+            ids_with_rules.add(bucket.id)
+            if self._walked.get(bucket.id) != _day_and_rules(services, stored):
+                due_by_owner.setdefault(bucket.owner, []).append(bucket)
 
-    async def _check_and_rest(self, services: Services, buckets: list[BucketRecord]) -> None:
+        # Forget the buckets that were deleted, or no longer have usable rules.
+        for bucket_id in self._walked.keys() - ids_with_rules:
+            del self._walked[bucket_id]
+            await self._clear_refusal(services, bucket_id)
+        return bucket_count, due_by_owner
+
+    async def _run_account(self, services: Services, buckets: list[BucketRecord]) -> None:
+        """Walk the due buckets of one account, as work that counts against its share of the server."""
         ACCOUNT.set(buckets[0].owner)
-        if not await self._check(services, buckets):
+        if not await self._walk_buckets(services, buckets):
+            # A failed bucket stays due, so `run` starts the retry when this task ends.
             await asyncio.sleep(RETRY_INTERVAL)
 
-    async def _check(self, services: Services, buckets: list[BucketRecord]) -> bool:
-        """Returns whether all checks were complete."""
-        whole = True
+    async def _walk_buckets(self, services: Services, buckets: list[BucketRecord]) -> bool:
+        """Walk the buckets that are still due. Returns ``False`` if a walk needs a retry."""
+        all_settled = True
         for bucket in buckets:
+            # Read the rules again, because they may have changed while other buckets were walked.
             stored = await _intact_rules(services, bucket)
             if stored is None:
                 continue
-            state = _state(services, stored)
-            if self._walked.get(bucket.id) == state:
+
+            # Note the day before the walk, so that a walk that lasts past midnight is followed by another.
+            day_and_rules = _day_and_rules(services, stored)
+            if self._walked.get(bucket.id) == day_and_rules:
                 continue
-            async with exclusive(services, bucket.id):
+
+            async with exclusive(services, bucket.id):  # keeps `apply_now` out, on a server for tests
+                # Create the walk first, and check the very time that it will use. If it read the clock after
+                # the check, a jump in between could expire objects too early.
                 walk = Walk(services, bucket, stored, self._turns)
                 if await is_expiry_paused(services, walk.now):
                     break  # the buckets stay due, and `run` waits for the end of the pause
-                if await _walk(services, bucket, walk):
-                    self._walked[bucket.id] = state
-                    refusal = (
-                        (bucket.owner, f"bucket {bucket.name} ({walk.refusal})") if walk.refusal else None
-                    )
-                    await self._set_refusal(services, bucket.id, refusal)
-                else:
-                    whole = False
-        return whole
 
-    async def _set_refusal(self, services: Services, bucket: int, refusal: tuple[str, str] | None) -> None:
-        if self._refusals.pop(bucket, None) is None and refusal is None:
+                if await _run_and_report(services, bucket, walk):
+                    self._walked[bucket.id] = day_and_rules
+                    await self._update_refusal(services, bucket, walk)
+                else:
+                    all_settled = False
+        return all_settled
+
+    async def _update_refusal(self, services: Services, bucket: BucketRecord, walk: Walk) -> None:
+        """Report a problem if the walk could not delete files of a served folder, or else withdraw it."""
+        if not walk.folder_refusal:
+            await self._clear_refusal(services, bucket.id)
             return
-        if refusal is not None:
-            self._refusals[bucket] = refusal
-        problems = by_account(services, self._refusals.values(), _refused)
+
+        self._refusals.pop(bucket.id, None)  # so that the newest refusal comes last
+        self._refusals[bucket.id] = (bucket.owner, f"bucket {bucket.name} ({walk.folder_refusal})")
+        await self._report_refusals(services)
+
+    async def _clear_refusal(self, services: Services, bucket_id: int) -> None:
+        if bucket_id in self._refusals:
+            del self._refusals[bucket_id]
+            await self._report_refusals(services)
+
+    async def _report_refusals(self, services: Services) -> None:
+        problems = by_account(services, self._refusals.values(), _refusal_problem)
         await FailingWork.of(services).set_all(REFUSED, problems, at_once=True, is_of_store=False)
 
 
-async def _intact_rules(services: Services, bucket: BucketRecord) -> StoredRules | None:
-    try:
-        return await stored_rules(services.metadata, bucket.id)
-    except MetadataDamaged:
-        services.report("lifecycle", f"{bucket.name}: skipped because its rules are damaged")
-        return None
-
-
-async def _wait_for_trusted_clock(services: Services) -> None:
-    if await is_expiry_paused(services, services.clock()):
-        services.report("lifecycle", "paused, because the clock has jumped")
-        while await is_expiry_paused(services, services.clock()):  # noqa: ASYNC110 - the clock can be set
-            await asyncio.sleep(PAUSED_INTERVAL)
-        services.report("lifecycle", "runs")
-
-
-def _refused(account: str, cases: str) -> Problem:
+def _refusal_problem(account: str, cases: str) -> Problem:
     return Problem(
         kind=REFUSED,
         subject=account,
@@ -368,48 +487,103 @@ def _refused(account: str, cases: str) -> Problem:
     )
 
 
-def _state(services: Services, stored: StoredRules) -> tuple[int, int]:
-    return services.clock() // services.settings.lifecycle.day, hash(stored)
+def _today(services: Services) -> int:
+    """The number of the current day. The setting ``lifecycle.day`` can shorten the days for tests."""
+    return services.clock() // services.settings.lifecycle.day
 
 
-async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
-    """Check one bucket. Returns ``False`` if that must be repeated."""
+def _day_and_rules(services: Services, stored: StoredRules) -> _DayAndRules:
+    return _DayAndRules(_today(services), hash(stored))
+
+
+def _search_trigger(services: Services) -> object:
+    """A value that changes at midnight, and with each change of a bucket's configuration or of IAM."""
+    return services.metadata.iam_seq, _today(services)
+
+
+async def _wait_for_change(
+    services: Services, trigger: object, tasks: Collection[asyncio.Task[None]]
+) -> None:
+    """Wait until one of the tasks has ended, or :func:`_search_trigger` differs from ``trigger``."""
+    day_seconds = services.settings.lifecycle.day / 1000
+    while not any(task.done() for task in tasks):
+        if trigger != _search_trigger(services):
+            return
+        await asyncio.sleep(min(POLL_INTERVAL, day_seconds / 4))
+
+
+async def _wait_for_trusted_clock(services: Services) -> None:
+    """Wait while expiry is paused. A clock that has jumped ahead would make objects expire too early."""
+    if not await is_expiry_paused(services, services.clock()):
+        return
+
+    services.report("lifecycle", "paused, because the clock has jumped")
+    while await is_expiry_paused(services, services.clock()):  # noqa: ASYNC110 - the clock can be set
+        await asyncio.sleep(PAUSED_INTERVAL)
+    services.report("lifecycle", "runs")
+
+
+async def _intact_rules(services: Services, bucket: BucketRecord) -> StoredRules | None:
+    """The rules of a bucket, or ``None`` if it has none or they are damaged."""
+    try:
+        return await stored_rules(services.metadata, bucket.id)
+    except MetadataDamaged:
+        services.report("lifecycle", f"{bucket.name}: skipped because its rules are damaged")
+        return None
+
+
+async def _run_and_report(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
+    """Run a walk, and report its result. Returns ``False`` if it needs a retry."""
     services.report("lifecycle", f"checking {bucket.name}")
     problem = ""
-    whole = True
+    needs_retry = False
     try:
         await walk.run()
-        if walk.refusal:
-            problem = f"; expired files were not deleted: {walk.refusal}"
-        if walk.without_room:
-            problem = f"; {walk.without_room:,} failed because the disk is full, will try again"
-            whole = False
+        if walk.folder_refusal:
+            problem = f"; expired files were not deleted: {walk.folder_refusal}"
+        if walk.failed_on_full_disk:
+            problem = f"; {walk.failed_on_full_disk:,} failed because the disk is full, will try again"
+            needs_retry = True
     except RulesChanged:
-        problem = "; stopped because the rules changed"  # the next round uses the new rules
+        # No retry is needed, because new rules make the bucket due again.
+        problem = "; stopped because the rules changed"
     except MetadataDamaged as fault:
         problem = f"; stopped: {fault}"
     except StorageFault as fault:
         problem = f"; stopped, will try again in {format_duration(RETRY_INTERVAL)}: {fault}"
-        whole = False
+        needs_retry = True
+
     _report(services, bucket, walk, problem)
-    return whole
+    return not needs_retry
 
 
 def _report(services: Services, bucket: BucketRecord, walk: Walk, problem: str = "") -> None:
-    done = ", ".join(f"{action} {count:,}" for action, count in sorted(walk.done.items())) or "nothing due"
-    left = f"; {walk.left:,} skipped because they changed or are locked" if walk.left else ""
+    """Show the counts of a walk in the state of the task, in the metrics and in the log."""
+    summary = "nothing due"
+    if walk.done:
+        summary = ", ".join(f"{action} {count:,}" for action, count in sorted(walk.done.items()))
+    if walk.skipped:
+        summary += f"; {walk.skipped:,} skipped because they changed or are locked"
     if walk.damaged:
         problem += f"; {walk.damaged:,} skipped because their metadata is damaged: see `bleepstore status`"
-    text = f"{bucket.name}: {done}{left}; {counted(walk.seen, 'version')} checked{problem}"
+    text = f"{bucket.name}: {summary}; {counted(walk.versions_checked, 'version')} checked{problem}"
+
     services.report("lifecycle", text)
     for action, count in walk.done.items():
         ACTIONS.add(services, str(action), count=count)
-    log.log(logging.WARNING if problem else logging.INFO, "lifecycle of %s", text)
+    level = logging.WARNING if problem else logging.INFO
+    log.log(level, "lifecycle of %s", text)
 
 
 async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int) -> dict[str, int]:
-    """Do all that is due in a bucket that was aged. Raises DueWorkFailed and the errors of the engines."""
+    """Do all due actions at once, after a test has *aged* the bucket by moving its dates into the past.
+
+    Only a server for tests calls this. Returns the counts of the actions by name. Raises DueWorkFailed if the
+    disk is full or the bucket keeps changing, and the errors of the metadata engine and the storage.
+    """
     done = Counter[str]()
+    # Repeat until a walk does nothing, because one action can make another one due. For example, removing
+    # the last older version leaves a delete marker alone.
     for _ in range(MAX_WALKS):
         stored = await stored_rules(services.metadata, bucket.id)
         if stored is None:
@@ -417,21 +591,26 @@ async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int
         if services.settings.lifecycle.paused:
             log.warning("the rules of %s are not applied, because lifecycle.paused is set", bucket.name)
             return {"paused": 1}
+
         walk = Walk(services, bucket, stored, Slots(1), paced=False)
         try:
             await walk.run()
         except RulesChanged:
             continue
         finally:
+            # A walk that was stopped may already have done some actions.
             done.update(map(str, walk.done.elements()))
             if walk.done:
                 _report(services, bucket, walk)
-        if walk.without_room:
-            raise DueWorkFailed(f"{counted(walk.without_room, 'action')} failed because the disk is full")
+
+        if walk.failed_on_full_disk:
+            actions = counted(walk.failed_on_full_disk, "action")
+            raise DueWorkFailed(f"{actions} failed because the disk is full")
         if not walk.done:
-            return {**done, "skipped": walk.left + walk.damaged}
+            return {**done, "skipped": walk.skipped + walk.damaged}
     raise DueWorkFailed(f"the bucket or its rules still changed after {MAX_WALKS} checks")
 
 
 async def run(services: Services) -> None:
+    """Run the background task until it is cancelled."""
     await Lifecycle().run(services)
