@@ -491,6 +491,6 @@ def test_remembered_hosts_are_bounded_in_number_and_length() -> None:
     for n in range(3000):
         assert resolver.resolve(f"b{n}.localhost", "/").bucket == f"b{n}"
         assert resolver.resolve(f"{'b' * 1000}{n}.localhost", "/").bucket == f"{'b' * 1000}{n}"
-    remembered = resolver._bucket.cache_info()
+    remembered = resolver._find_bucket_cached.cache_info()
     assert remembered.currsize <= 1024
     assert remembered.misses == 3000

@@ -1,6 +1,8 @@
 """Decides by host, path and signature which API gets a request: see the table in :class:`Routing`.
 
-``specs/routing.md`` gives the reason for each row. The API then finds the operation in its own table.
+Nothing is verified here: the API finds the operation in its own table, and checks the signature. A *signed
+API* is one that a plugin adds below a path, such as that of ``mc admin``. A *resolver* finds the bucket in a
+host and path. The host of a configured website answers 501 if the feature is missing.
 """
 
 from __future__ import annotations
@@ -54,10 +56,17 @@ class Route(NamedTuple):
 
 
 class Routing:
-    """The way from the entry to all APIs of a server."""
+    """Passes each request of a server to its API."""
 
     def _table(self) -> Sequence[Route]:
-        """The first row that matches gets the request. The shortcut in :meth:`answer` must know each row."""
+        """The routes. The first row that matches gets the request."""
+        # specs/routing.md gives the reason for each row. The most important ones:
+        # - Websites come first, because their pages must not reach an API at their own origin.
+        # - The server's paths count only on its own host. On the host of a bucket they are keys, and a URL
+        #   that was signed for a key must not reach the admin API.
+        # - ``minio`` is a valid bucket name. If that bucket exists, its keys must stay readable. But admin
+        #   clients come first, because they would take a stored object for a success.
+        # If you add a row, make sure that the shortcut in ``answer`` does not skip it.
         signed_paths = tuple(self._signed_apis)
         any_path = ""
         starlette = None
@@ -83,29 +92,30 @@ class Routing:
         wrappers: Sequence[ExchangeWrapper],
         signed_apis: Mapping[str, Handler],
     ) -> None:
-        """``signed_apis`` has the handlers by the prefix of their paths."""
+        """Build the table. ``signed_apis`` has the handlers by the prefix of their paths."""
         server = services.settings.server
         self._services = services
         self._wrappers = wrappers
         self._signed_apis = signed_apis
         self._operations = services.shared[OperationTable]
-        self._websites = next((one for one in resolvers if isinstance(one, WebsiteApi)), None)
+
+        self._websites = next((resolver for resolver in resolvers if isinstance(resolver, WebsiteApi)), None)
         self._website_names = {hostname(host) for host in server.websites}
         self._cached_website_host = lru_cache(maxsize=1024)(self._website_host)
-        self._addressing = Addressing(server.domains, [one for one in resolvers if one is not self._websites])
-        self._pipeline = partial(Pipeline, services, self._operations, wrappers=wrappers)
-        self._s3 = self._pipeline(self._addressing).answer
+
+        bucket_resolvers = [resolver for resolver in resolvers if resolver is not self._websites]
+        self._addressing = Addressing(server.domains, bucket_resolvers)
+        self._new_pipeline = partial(Pipeline, services, self._operations, wrappers=wrappers)
+        self._s3 = self._new_pipeline(self._addressing).answer
         # The server's own requests have the bucket in their path, whatever a resolver would find.
-        services.shared[Pipeline] = self._pipeline(Addressing(()))
+        services.shared[Pipeline] = self._new_pipeline(Addressing(()))
         self._routes = self._table()
 
     def answer(self, x: Exchange) -> Awaitable[Reply]:
-        """The reply to a request. One below SERVER_PATHS needs :meth:`find` first. Raises S3Error.
-
-        Most requests can match only the last row, and do not read the table.
-        """
+        """Answer a request. For a path below SERVER_PATHS, call :meth:`find` first. Raises S3Error."""
+        # A shortcut: most requests can match only the last row, and do not read the table.
         if (
-            len(x.host) > MAX_HOST_LENGTH
+            len(x.host) > MAX_HOST_LENGTH  # first, so that such a host does not enter the cache
             or self._cached_website_host(x.host) is not None
             or ACCOUNT_ID in x.headers
             or (x.method == "POST" and _is_signed_for_iam(x.headers.get("authorization", "")))
@@ -120,51 +130,68 @@ class Routing:
         head.raw_path = raw_path
         head.headers = headers
         head.host = headers.get("host", "")
-        return await self._api(head)
+        return await self._find_api(head)
 
     def is_own_host(self, host: str) -> bool:
         """Whether a host names neither a bucket nor a website. Raises the S3Error of a resolver."""
         return self._host(host) is Host.SERVER
 
     async def _answer_by_table(self, x: Exchange) -> Reply:
-        return await (await self._api(x) or self._s3)(x)
+        api = await self._find_api(x)
+        if api is None:  # a request that has an Exchange can no longer go to Starlette
+            api = self._s3
+        return await api(x)
 
-    async def _api(self, x: Exchange) -> Handler | None:
+    async def _find_api(self, x: Exchange) -> Handler | None:
         host = self._host(x.host)
         for route in self._routes:
-            matches = host in route.host and x.raw_path.startswith(route.paths)
-            if matches and (route.condition is None or await route.condition(x)):
+            if host not in route.host or not x.raw_path.startswith(route.paths):
+                continue
+            if route.condition is None or await route.condition(x):
                 break
-        return route.api
+        return route.api  # the last row matches every request
 
     # --- hosts and conditions -------------------------------------------------------------------------
 
     def _host(self, host: str) -> Host:
-        return self._website_host(host) or (
-            Host.BUCKET if self._addressing.names_bucket(host) else Host.SERVER
-        )
+        website = self._website_host(host)
+        if website is not None:
+            return website
+        if self._addressing.names_bucket(host):
+            return Host.BUCKET
+        return Host.SERVER
 
     def _website_host(self, host: str) -> Host | None:
+        """The kind of website that a host names, if any."""
         name = hostname(host)
         if name in self._website_names:
             return Host.WEBSITE
-        if not (name.endswith(f".{WEBSITE_DOMAIN}") and self._websites and self._websites.has_local_hosts):
+
+        local_suffix = f".{WEBSITE_DOMAIN}"
+        if not name.endswith(local_suffix):
             return None
-        domains = (f".{hostname(domain)}" for domain in self._services.settings.server.domains)
-        own = tuple(domain for domain in domains if domain.endswith(f".{WEBSITE_DOMAIN}"))
-        return None if f".{name}".endswith(own) else Host.LOCAL_WEBSITE
+        if self._websites is None or not self._websites.has_local_hosts:
+            return None
+        for domain in self._services.settings.server.domains:
+            suffix = f".{hostname(domain)}"
+            if suffix.endswith(local_suffix) and f".{name}".endswith(suffix):
+                return None  # the operator uses this domain for the S3 API
+        return Host.LOCAL_WEBSITE
 
     async def _is_for_local_website(self, x: Exchange) -> bool:
         assert self._websites is not None
-        return self._addressing.of_plugins(x.host, x.raw_path) is None and await self._websites.takes(x)
+        if self._addressing.of_plugins(x.host, x.raw_path) is not None:
+            return False
+        return await self._websites.takes(x)
 
     async def _is_call_of_iam(self, x: Exchange) -> bool:
-        """Whether it is a POST to the service, signed for IAM or STS, and not an operation of a plugin."""
+        """Whether it is a POST without a bucket, signed for IAM or STS, and not an operation of a plugin."""
         if x.method != "POST" or not _is_signed_for_iam(x.headers.get("authorization", "")):
             return False
         address = self._addressing.resolve(x.host, x.raw_path)
-        is_for_service = address.bucket is None and address.key is None
-        return is_for_service and self._operations.find("POST", Scope.SERVICE, x.query, x.headers) is None
+        if address.bucket is not None or address.key is not None:
+            return False
+        return self._operations.find("POST", Scope.SERVICE, x.query, x.headers) is None
 
     # --- APIs. Most servers get no requests to them, so each is imported at its first request ---------
 
@@ -172,13 +199,15 @@ class Routing:
     def _website_handler(self) -> Handler:
         if self._websites is None:  # as an ordinary host, it would expose the S3 API and the admin API
             raise S3Error("NotImplemented", PARTS["websites"].needed_by("A website"))
-        return self._websites.handler(self._services, self._pipeline(Addressing((), [self._websites])).answer)
+        pipeline = self._new_pipeline(Addressing((), [self._websites]))
+        return self._websites.handler(self._services, pipeline.answer)
 
     def _website(self, x: Exchange) -> Awaitable[Reply]:
         return self._website_handler(x)
 
     def _signed_api(self, x: Exchange) -> Awaitable[Reply]:
-        return next(api for prefix, api in self._signed_apis.items() if x.raw_path.startswith(prefix))(x)
+        api = next(api for prefix, api in self._signed_apis.items() if x.raw_path.startswith(prefix))
+        return api(x)
 
     def _s3_control(self, x: Exchange) -> Awaitable[Reply]:
         from bleepstore.s3.control import S3Control
@@ -186,7 +215,7 @@ class Routing:
         return S3Control(self._wrappers).answer(x)
 
     def _iam_and_sts(self, x: Exchange) -> Awaitable[Reply]:
-        return self._s3(x, answer_iam)
+        return self._s3(x, answer_iam)  # the pipeline adds the CORS headers
 
 
 async def _has_account_id(x: Exchange) -> bool:

@@ -3,7 +3,8 @@
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/VirtualHosting.html
 ``http://HOST/BUCKET/KEY`` is path style. If HOST is ``BUCKET.DOMAIN`` for a configured domain
 (``server.domains``), the whole path is the key. Bucket names may contain dots. Keys are not normalized, and a
-trailing slash belongs to the key.
+trailing slash belongs to the key. A path is refused if it is not UTF-8, has too long a key, or has an empty
+bucket name.
 """
 
 from __future__ import annotations
@@ -41,9 +42,11 @@ def decode_key(raw: str) -> str | None:
 def hostname(host: str) -> str:
     """The name in a Host header: lower-case, without port and trailing dot."""
     name = host.lower()
-    if name.startswith("["):
-        return name.partition("]")[0] + "]"
-    return name.partition(":")[0].rstrip(".")
+    if name.startswith("["):  # an IPv6 address, which has colons of its own
+        address, _, _port = name.partition("]")
+        return address + "]"
+    name, _, _port = name.partition(":")
+    return name.rstrip(".")
 
 
 class DomainResolver(AddressResolver):
@@ -51,30 +54,40 @@ class DomainResolver(AddressResolver):
 
     def __init__(self, domains: Sequence[str]) -> None:
         # The longest domain comes first, so that a subdomain has precedence over its parent domain.
-        self._suffixes = tuple("." + d for d in sorted((hostname(d) for d in domains), key=len, reverse=True))
-        self._bucket = functools.lru_cache(maxsize=1024)(self._find_bucket)
+        longest_first = sorted(map(hostname, domains), key=len, reverse=True)
+        self._suffixes = tuple("." + domain for domain in longest_first)
+        self._find_bucket_cached = functools.lru_cache(maxsize=1024)(self._find_bucket)
 
     def _find_bucket(self, host: str) -> str | None:
         """The bucket that a Host header names, or ``None`` for path style."""
         name = hostname(host)
-        suffix = next((suffix for suffix in self._suffixes if f".{name}".endswith(suffix)), "")
-        return name[: -len(suffix)] if suffix and name != suffix[1:] else None
+        for suffix in self._suffixes:
+            if f".{name}" == suffix:
+                return None  # a configured domain is not a bucket of its parent domain
+            if name.endswith(suffix):
+                return name.removesuffix(suffix)
+        return None
 
     def resolve(self, host: str, raw_path: str) -> Address:
         """Return the address; see :class:`AddressResolver`."""
         if raw_path[:1] != "/":
             raise S3Error("InvalidURI", URI=raw_path)
-        bucket = self._bucket(host) if len(host) <= MAX_HOST_LENGTH else self._find_bucket(host)
+        path = raw_path[1:]
+
+        # Virtual-host style
+        bucket = self._find_bucket_cached(host) if len(host) <= MAX_HOST_LENGTH else self._find_bucket(host)
         if bucket is not None:
-            return Address(bucket, decode_key(raw_path[1:]), virtual=True)
-        name, _, rest = raw_path[1:].partition("/")
-        if not name:
-            if rest or raw_path == "//":
+            return Address(bucket, decode_key(path), virtual=True)
+
+        # Path style
+        bucket, _, raw_key = path.partition("/")
+        if not bucket:
+            if raw_key or raw_path == "//":
                 raise S3Error("InvalidBucketName", BucketName="")
             return Address(None, None)
-        if "%" in name:
-            name = percent_decode(name)
-        return Address(name, decode_key(rest))
+        if "%" in bucket:
+            bucket = percent_decode(bucket)
+        return Address(bucket, decode_key(raw_key))
 
 
 class Addressing:
@@ -86,6 +99,7 @@ class Addressing:
     def __init__(self, domains: Sequence[str], resolvers: Sequence[AddressResolver] = ()) -> None:
         self._domains = DomainResolver(domains)
         self._resolvers = tuple(resolvers)
+        # Most servers have no resolvers of plugins, and save two calls for each request.
         self.resolve = self._resolve if resolvers else self._domains.resolve
 
     def _resolve(self, host: str, raw_path: str) -> Address:
@@ -94,7 +108,8 @@ class Addressing:
     def of_plugins(self, host: str, raw_path: str) -> Address | None:
         """The address by the resolvers of plugins; ``None`` if none of them has one. Raises S3Error."""
         for resolver in self._resolvers:
-            if (address := resolver.resolve(host, raw_path)) is not None:
+            address = resolver.resolve(host, raw_path)
+            if address is not None:
                 return address
         return None
 
@@ -112,14 +127,14 @@ def is_private_name(host: str, names: Iterable[str] = ()) -> bool:
     """
     name = hostname(host)
     labels = name.split(".")
-    domains = {*PRIVATE_DOMAINS, *filter(None, map(hostname, names))}
-    return (
-        len(labels) == 1
-        or name.startswith("[")
-        # No top-level domain is a number: browsers and resolvers read ``127.1`` as an address.
-        or labels[-1].isdecimal()
-        or any(".".join(labels[at:]) in domains for at in range(len(labels)))
-    )
+    # No top-level domain is a number: browsers and resolvers read ``127.1`` as an address.
+    is_ip_address = name.startswith("[") or labels[-1].isdecimal()
+    if is_ip_address or len(labels) == 1:
+        return True
+
+    private_domains = {*PRIVATE_DOMAINS, *map(hostname, names)} - {""}
+    name_and_parents = (".".join(labels[start:]) for start in range(len(labels)))
+    return not private_domains.isdisjoint(name_and_parents)
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -137,22 +152,25 @@ def parse_copy_source(header: str, *, literal_plus: bool = False) -> SourceAddre
     Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html
     ``BUCKET/KEY`` or ``/BUCKET/KEY``, URL-encoded, optionally followed by ``?versionId=ID``. A ``+`` is a
     space, as in a query: https://github.com/aws/aws-cli/issues/614 shows that S3 does this, and s5cmd encodes
-    spaces so. If there is no such key, the ``+`` is taken literally, because some clients do not encode it.
-    Access points and other ARNs are not implemented. ``literal_plus``: a ``+`` is not a space.
+    spaces in this way. But some clients do not encode a ``+``. So if there is no such key, the caller tries
+    again with ``literal_plus``. Access points and other ARNs are not implemented.
     """
     path, _, version = header.partition("?versionId=")
+    if not literal_plus:
+        path = path.replace("+", " ")  # before decoding, so that an encoded plus stays a plus
     try:
         # Bucket names contain no slash. So the slash after the bucket may also be encoded.
-        decoded = percent_decode(path if literal_plus else path.replace("+", " ")).removeprefix("/")
+        decoded = percent_decode(path).removeprefix("/")
         version = percent_decode(version)
     except S3Error:
         raise _invalid("Invalid copy source encoding.", header) from None
+
     if decoded.startswith("arn:"):
         raise S3Error("NotImplemented", Header="x-amz-copy-source")
     bucket, _, key = decoded.partition("/")
     if not bucket or not key:
-        what = "object key" if bucket else "bucket name"
-        raise _invalid(f"Invalid copy source {what}", header)
+        missing = "object key" if bucket else "bucket name"
+        raise _invalid(f"Invalid copy source {missing}", header)
     check_key(key)
     return SourceAddress(bucket, key, version or None)
 

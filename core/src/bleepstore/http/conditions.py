@@ -1,9 +1,9 @@
-"""The conditions of requests, such as ``If-Match``.
+"""Evaluates the conditions of reads, such as ``If-Match``, and parses those of writes for their commit.
 
 Reads: RFC 9110 section 13.2.2. With ``If-Match``, ``If-Unmodified-Since`` is ignored. With ``If-None-Match``,
 ``If-Modified-Since`` is ignored. Dates are compared in whole seconds, and invalid dates are ignored. For copy
-sources, the same four headers begin with ``x-amz-copy-source-``, and every failed condition is a 412.
-Writes: https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-requests.html
+sources, the same four headers begin with ``x-amz-copy-source-``, and every failed condition is a 412. Writes:
+https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-requests.html
 """
 
 from __future__ import annotations
@@ -37,10 +37,9 @@ def etags(header: str) -> tuple[str, ...]:
     """The ETags in a header, without quotes and ``W/``. ``("*",)`` matches any ETag."""
     tags = []
     for item in header.split(","):
-        tag = item.strip()
-        if tag[:2] == "W/":
-            tag = tag[2:]
-        if len(tag) >= 2 and tag[0] == tag[-1] == '"':
+        tag = item.strip().removeprefix("W/")
+        is_quoted = len(tag) >= 2 and tag[0] == tag[-1] == '"'
+        if is_quoted:
             tag = tag[1:-1]
         if tag:
             tags.append(tag)
@@ -57,28 +56,34 @@ def decide(headers: Mapping[str, str], etag: str, modified: int, *, prefix: str 
 
     ``modified``: when the object was changed, in ms. ``prefix``: ``x-amz-copy-source-`` for a copy source.
     """
-    if (COPY_HEADERS if prefix else READ_HEADERS).isdisjoint(headers):
+    condition_headers = COPY_HEADERS if prefix else READ_HEADERS
+    if condition_headers.isdisjoint(headers):
         return None
-    changed = modified // 1000 * 1000
-    match = headers.get(prefix + "if-match")
-    if match is not None:
-        if not _matches(match, etag):
+    last_modified = modified // 1000 * 1000  # the client knows it only in whole seconds
+
+    # These two come first, because a 412 has precedence over a 304.
+    if_match = headers.get(prefix + "if-match")
+    if if_match is not None:
+        if not _matches(if_match, etag):
             return Verdict.FAILED_MATCH
     else:
-        since = parse_http_date(headers.get(prefix + "if-unmodified-since", ""))
-        if since is not None and changed > since:
+        unmodified_since = parse_http_date(headers.get(prefix + "if-unmodified-since", ""))
+        if unmodified_since is not None and last_modified > unmodified_since:
             return Verdict.FAILED_DATE
-    none_match = headers.get(prefix + "if-none-match")
-    if none_match is not None:
-        return Verdict.NOT_MODIFIED_ETAG if _matches(none_match, etag) else None
-    since = parse_http_date(headers.get(prefix + "if-modified-since", ""))
-    if since is not None and changed <= since:
-        return Verdict.NOT_MODIFIED_DATE
+
+    if_none_match = headers.get(prefix + "if-none-match")
+    if if_none_match is not None:
+        if _matches(if_none_match, etag):
+            return Verdict.NOT_MODIFIED_ETAG
+    else:
+        modified_since = parse_http_date(headers.get(prefix + "if-modified-since", ""))
+        if modified_since is not None and last_modified <= modified_since:
+            return Verdict.NOT_MODIFIED_DATE
     return None
 
 
 def check_copy_source(headers: Mapping[str, str], etag: str, modified: int) -> None:
-    """Raise S3Error PreconditionFailed if a copy source does not meet ``x-amz-copy-source-if-*``."""
+    """Check that a copy source meets ``x-amz-copy-source-if-*``. Raises S3Error PreconditionFailed."""
     verdict = decide(headers, etag, modified, prefix="x-amz-copy-source-")
     if verdict is not None:
         raise S3Error("PreconditionFailed", Condition="x-amz-copy-source-" + verdict.value)
@@ -87,23 +92,25 @@ def check_copy_source(headers: Mapping[str, str], etag: str, modified: int) -> N
 def write_condition(headers: Mapping[str, str]) -> Condition:
     """The precondition of a write. The commit checks it.
 
-    Raises S3Error NotImplemented for ``If-None-Match`` with a value other than ``*``, and for dates, which S3
-    supports only for reads.
+    Raises S3Error NotImplemented for ``If-None-Match`` with a value other than ``*`` or with ``If-Match``,
+    and for dates, which S3 supports only for reads. Raises InvalidArgument for ``If-Match`` without an ETag.
     """
     if READ_HEADERS.isdisjoint(headers):
         return Condition()
     for name in ("if-modified-since", "if-unmodified-since"):
         if name in headers:
             raise S3Error("NotImplemented", Header=name.title())
+
     if_match = headers.get("if-match")
-    none_match = headers.get("if-none-match")
-    if none_match is not None and etags(none_match) != ("*",):
+    if_none_match = headers.get("if-none-match")
+    if if_none_match is not None and etags(if_none_match) != ("*",):
         raise S3Error("NotImplemented", Header="If-None-Match")
-    if if_match is not None and none_match is not None:
+    if if_match is not None and if_none_match is not None:
         raise S3Error("NotImplemented", Header="If-Match")
+
     tags = None
     if if_match is not None:
         tags = etags(if_match)
         if not tags:
             raise S3Error("InvalidArgument", ArgumentName="If-Match", ArgumentValue=if_match)
-    return Condition(if_match=tags, if_none_match=none_match is not None)
+    return Condition(if_match=tags, if_none_match=if_none_match is not None)

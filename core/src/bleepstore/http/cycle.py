@@ -1,14 +1,12 @@
-"""One request and its reply on a connection.
+"""One request on a connection: passes its body to the application, and writes its reply.
 
-``s3.entry`` answers S3 requests: it uses the cycle as a
-:class:`~bleepstore.http.reply_writer.ReplyWriter`. ASGI applications answer the others through
-:meth:`RequestCycle.receive` and :meth:`RequestCycle.send`. In both cases:
+The application reads the body with ``receive``. ``s3.entry`` replies with ``begin``, ``piece`` and ``end``,
+and ASGI applications with ``send``. The *head* of a reply is its status line and headers.
 
-- If the reply starts before the whole body was received, the size of the rest decides whether the connection
-  stays open.
+- If the reply begins before the body is received, the connection stays open only if the rest is small.
 - If the client has closed the connection, writing raises :class:`ClientGone`.
-- Replies to HTTP/1.0 are not chunked.
-- One check covers all header values together, which is faster than a check for each.
+- If the application fails, the connection is aborted, so that the client notices an incomplete reply.
+- A request that changes data is dropped if its client has given up: see ``check_client``.
 """
 
 from __future__ import annotations
@@ -30,6 +28,7 @@ Message = MutableMapping[str, Any]
 Work: TypeAlias = "Callable[[RequestCycle], Awaitable[None]]"
 """A function that answers the request of a cycle."""
 Outbox: TypeAlias = list[tuple[asyncio.Transport, bytes]]
+"""Complete replies that ``runner`` sends together."""
 
 MAX_DISCARDED = 64 * 1024
 """If at most this many bytes of a body are left after the reply, they are discarded. Otherwise the connection
@@ -60,7 +59,7 @@ class ClientGone(OSError):
 
 
 class ReplyCut(ClientGone):
-    """The body of a reply raises it to close the connection after the bytes written so far."""
+    """Raised by the body of a reply, to close the connection after the bytes written so far."""
 
 
 class ReplyBroken(Exception):
@@ -99,7 +98,7 @@ class RequestCycle:
         "_chunked",
         "_connection",
         "_head",
-        "_left",
+        "_reply_left",
         "_waiter",
         "bodiless",
         "body_left",
@@ -112,11 +111,11 @@ class RequestCycle:
         "http10",
         "keep_alive",
         "may_share_task",
-        "message",
         "method",
         "more_body",
         "outbox",
         "pieces",
+        "request_headers",
         "response_complete",
         "response_started",
         "sent",
@@ -130,31 +129,36 @@ class RequestCycle:
         method: str,
         length: int | None,
         keep_alive: bool,
-        expects: bool = False,
+        expects_continue: bool = False,
         http10: bool = False,
     ) -> None:
-        """``length``: the Content-Length, ``None`` for a chunked body.
-
-        The arguments may be positional, because keywords make the call half as fast.
-        """
+        # The flags may be positional, because keywords make the call half as fast.
         self._connection = connection
         self._waiter: asyncio.Future[None] | None = None
+        """The future on which ``receive`` waits."""
         self._head = b""
         """The head of the reply, until it is sent together with the first piece of the body."""
         self._chunked = False
-        self._left: int | None = None
+        self._reply_left: int | None = None
         """Bytes of the reply's body that are not written yet. ``None`` without a Content-Length."""
-        self.message = connection.headers
+
+        self.request_headers = connection.headers
         """The header list of the request. The connection compares it by identity to recognize the request."""
         self.method = method
         self.http10 = http10
         self.bodiless = method == "HEAD"
+        """Whether the reply must not have a body."""
         self.keep_alive = keep_alive
-        self.waiting_for_100_continue = expects
+        self.waiting_for_100_continue = expects_continue
+
         self.body_left = length
+        """Bytes of the request's body that have not arrived yet. ``None`` if the body is chunked."""
         self.pieces: list[bytes | PieceMemory] = []
+        """The pieces of the body that wait for the application."""
         self.buffered = 0
+        """Number of bytes in ``pieces``, except for tiny chunks beyond MAX_PIECES."""
         self.more_body = True
+        """The end of the body has not arrived yet."""
         self.ended = False
         """The application has received the end of the body."""
         self.half_closed = False
@@ -163,9 +167,11 @@ class RequestCycle:
         self.disconnected = False
         self.failure: S3Error | None = None
         """An error in the body that the protocol found. The next ``receive`` raises it."""
+
         self.response_started = False
         self.response_complete = False
-        self.status = self.sent = 0
+        self.status = 0
+        self.sent = 0
         self.may_share_task = False
         """Whether it is a read of the S3 API. See ``runner``."""
         self.outbox: Outbox | None = None
@@ -202,7 +208,7 @@ class RequestCycle:
             if not self.response_complete and not self.disconnected:
                 log.error("The application returned without completing its reply.")
                 self._connection.transport.abort()
-        except ReplyCut:
+        except ReplyCut:  # before its base class ClientGone, because an abort discards unsent bytes
             self._connection.transport.close()
         except (ClientGone, ReplyBroken):
             self._connection.transport.abort()
@@ -214,7 +220,7 @@ class RequestCycle:
             self._connection.transport.abort()
 
     def half_close(self) -> None:
-        """The client has closed its sending side. It may still read, or it has given up."""
+        """Record that the client has closed its sending side. It may still read, or it has given up."""
         self.keep_alive = False
         self.half_closed = True
         self.half_closed_at = asyncio.get_running_loop().time()
@@ -226,37 +232,49 @@ class RequestCycle:
         return self.half_closed or self.disconnected or self._was_paused()
 
     def _was_paused(self) -> bool:
+        """Whether the process was paused recently, for example by SIGSTOP."""
         standstill = self._connection.state.standstill
         return standstill is not None and standstill.is_recent()
 
     @property
     def tls(self) -> tuple[str, str] | None:
-        """TLS version, as ``1.3``, and address of the peer; ``None`` for a connection without TLS."""
-        encrypted = self._connection.transport.get_extra_info("ssl_object")
-        if encrypted is None:
+        """The TLS version, such as ``1.3``, and the address of the peer; ``None`` without TLS."""
+        ssl_object = self._connection.transport.get_extra_info("ssl_object")
+        if ssl_object is None:
             return None
-        version = encrypted.version() or ""
-        return "1.0" if version == "TLSv1" else version.removeprefix("TLSv"), self._connection.peer
+        name = ssl_object.version() or ""
+        version = "1.0" if name == "TLSv1" else name.removeprefix("TLSv")
+        return version, self._connection.peer
 
     @property
     def cipher(self) -> str:
         """Name of the cipher suite; ``-`` for a connection without TLS."""
-        used = self._connection.transport.get_extra_info("cipher")
-        return str(used[0]) if used else "-"
+        cipher = self._connection.transport.get_extra_info("cipher")
+        if not cipher:
+            return "-"
+        name, _version, _bits = cipher
+        return str(name)
 
     async def check_client(self) -> None:
-        """Raises :class:`ClientGone` if the client has given up its write.
+        """Check that the client has not given up its write. Raises :class:`ClientGone`.
 
         The client may have sent a newer write that was already answered. This one must not replace it.
         """
-        recent = self._was_paused()
-        if recent:
+        was_paused = self._was_paused()
+        if was_paused:
+            # The client may have left during the pause. Let the event loop notice that before the flags
+            # below are read.
             for _ in range(POLL_ROUNDS):
                 await asyncio.sleep(0)
-        if self.half_closed and not (self.disconnected or self.http10 or self.response_started):
+
+        # A client that has left looks like one that has only stopped sending, until the server writes to it.
+        may_have_left = self.half_closed and not self.disconnected
+        allows_interim_reply = not self.http10 and not self.response_started
+        if may_have_left and allows_interim_reply:
             now = asyncio.get_running_loop().time()
-            if recent or now - self.half_closed_at > GIVE_UP_TIME:
-                await self._probe()
+            if was_paused or now - self.half_closed_at > GIVE_UP_TIME:
+                await self._probe()  # if the client has left, the connection sets ``disconnected``
+
         if self.disconnected:
             raise ClientGone
 
@@ -273,20 +291,27 @@ class RequestCycle:
         if self.waiting_for_100_continue and not self._connection.transport.is_closing():
             self._connection.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
             self.waiting_for_100_continue = False
+
         while True:
             if len(self.pieces) > MAX_PIECES:
-                await next_turn()
+                await next_turn()  # let other requests run
             if self.failure is not None:
                 raise self.failure
-            if self.pieces or not (self.more_body or self.ended):
+
+            # Bytes that have arrived are delivered before a disconnect is reported.
+            is_end_pending = not self.more_body and not self.ended
+            if self.pieces or is_end_pending:
                 pieces = [piece.take() if isinstance(piece, PieceMemory) else piece for piece in self.pieces]
                 body = pieces[0] if len(pieces) == 1 else b"".join(pieces)
                 self.pieces.clear()
                 self.buffered = 0
                 self.ended = not self.more_body
                 return {"type": "http.request", "body": body, "more_body": self.more_body}
-            if self.disconnected or self.response_complete or (self.half_closed and self.more_body):
+
+            is_truncated = self.half_closed and self.more_body
+            if self.disconnected or self.response_complete or is_truncated:
                 return {"type": "http.disconnect"}
+
             if self.more_body:
                 self._connection.flow.resume_reading()
             self._waiter = asyncio.get_running_loop().create_future()
@@ -302,6 +327,8 @@ class RequestCycle:
         size = min(size, self.buffered + left)
         if left < MIN_IN_PLACE or size - self.buffered < MIN_IN_PLACE or self.response_complete:
             return 0
+
+        # The bytes that have already arrived are the beginning of the piece.
         memory = PieceMemory(size)
         for piece in self.pieces:
             memory.append(piece.take() if isinstance(piece, PieceMemory) else piece)
@@ -313,18 +340,21 @@ class RequestCycle:
     # --- the reply --------------------------------------------------------------------------------
 
     def begin(self, status: int, lines: bytes, length: int | None, *, close: bool = False) -> None:
-        """See :class:`~bleepstore.http.reply_writer.ReplyWriter`."""
+        """Prepare the head of the reply. It is sent with the first piece; see ``ReplyWriter.begin``."""
         if self.response_started:
             raise RuntimeError("a reply was begun twice")
-        if close or (self.more_body and not self._rest_is_small()):
+        if close or (self.more_body and not self._may_discard_rest()):
             self.keep_alive = False
+
+        status_forbids_body = status in (204, 304)
         head = [_STATUS_LINES[status], self._connection.state.common_headers, lines]
-        bodiless = self.bodiless = self.bodiless or status in (204, 304)
+        if status_forbids_body:
+            self.bodiless = True
         if length is not None:
-            if status not in (204, 304):
+            if not status_forbids_body:  # the reply to a HEAD has the length of the body that it omits
                 head.append(b"Content-Length: %d\r\n" % length)
-            self._left = 0 if bodiless else length
-        elif not bodiless:
+            self._reply_left = 0 if self.bodiless else length
+        elif not self.bodiless:
             if self.http10:
                 self.keep_alive = False  # the end of the connection is the end of the body
             else:
@@ -333,12 +363,13 @@ class RequestCycle:
         if not self.keep_alive:
             head.append(b"Connection: close\r\n")
         head.append(b"\r\n")
+
         self._head = b"".join(head)
         self.status = status
         self.response_started = True
         self.waiting_for_100_continue = False
 
-    def _rest_is_small(self) -> bool:
+    def _may_discard_rest(self) -> bool:
         # A client that got no 100 Continue may send the body or the next request: these bytes are ambiguous.
         if self.waiting_for_100_continue or self.failure is not None:
             return False
@@ -346,35 +377,43 @@ class RequestCycle:
 
     async def piece(self, data: bytes) -> None:
         """Write a piece of the body, and wait if the client reads slowly. Raises :class:`ClientGone`."""
-        await self._writable()
-        if data and not self.bodiless:
-            self._put(data)
-            self.sent += len(data)
-            if self._connection.flow.write_paused:
-                await self._writable()  # otherwise the next piece would also be read and wait in memory
-            elif self._connection.transport.is_closing():
-                raise ClientGone  # the write failed, but connection_lost waits for the next turn of the loop
-        elif self._head:
-            self._put(b"")
+        await self._wait_until_writable()
+        if not data or self.bodiless:
+            if self._head:
+                self._write(b"")
+            return
+
+        self._write(data)
+        self.sent += len(data)
+        if self._connection.flow.write_paused:
+            # Wait now, or the application would read its next piece, which would also wait in memory.
+            await self._wait_until_writable()
+        elif self._connection.transport.is_closing():
+            raise ClientGone  # the write failed, but connection_lost waits for the next turn of the loop
 
     async def end(self, data: bytes = b"") -> None:
         """Write the last piece and complete the reply. Raises :class:`ClientGone`."""
         if self._connection.flow.write_paused or self.disconnected or self.response_complete:
-            await self._writable()
+            await self._wait_until_writable()
+
         if self.bodiless:
             data = b""
         self.sent += len(data)
         if self._chunked:
-            self._chunked = False
-            end = b"0\r\n\r\n"
-            data = b"%x\r\n%b\r\n%b" % (len(data), data, end) if data else end
-        if self.outbox is not None and self.keep_alive and self._left == len(data) <= MAX_JOINED:
+            self._chunked = False  # otherwise _write would wrap these bytes in another chunk
+            last_chunk = b"0\r\n\r\n"
+            data = b"%x\r\n%b\r\n%b" % (len(data), data, last_chunk) if data else last_chunk
+
+        # Only a small reply of the declared length may wait in the outbox. Without keep-alive, the connection
+        # would be closed before the outbox is sent.
+        if self.outbox is not None and self.keep_alive and self._reply_left == len(data) <= MAX_JOINED:
             self.outbox.append((self._connection.transport, self._head + data))
         else:
             if data or self._head:
-                self._put(data)
-            if self._left:
+                self._write(data)
+            if self._reply_left:
                 raise RuntimeError("the reply is shorter than its Content-Length")
+
         self.response_complete = True
         if self._waiter is not None:
             self.wake()
@@ -392,7 +431,7 @@ class RequestCycle:
         if is_last_reply and not self.disconnected and transport.get_write_buffer_size():
             transport.abort()
 
-    async def _writable(self) -> None:
+    async def _wait_until_writable(self) -> None:
         if self._connection.flow.write_paused and not self.disconnected:
             await self._connection.flow.drain()
         if self.disconnected:
@@ -400,14 +439,17 @@ class RequestCycle:
         if self.response_complete:
             raise RuntimeError("a message was sent after the reply was complete")
 
-    def _put(self, data: bytes) -> None:
-        if self._left is not None:
-            self._left -= len(data)
-            if self._left < 0:
+    def _write(self, data: bytes) -> None:
+        """Write ``data``, after the head if that is not sent yet."""
+        if self._reply_left is not None:
+            self._reply_left -= len(data)
+            if self._reply_left < 0:
                 raise RuntimeError("the reply is longer than its Content-Length")
         if self._chunked:
             data = b"%x\r\n%b\r\n" % (len(data), data)
-        head, self._head = self._head, b""
+
+        head = self._head
+        self._head = b""
         if not head:
             self._connection.transport.write(data)
         elif len(data) <= MAX_JOINED:
@@ -428,7 +470,7 @@ class RequestCycle:
 
     def _start(self, message: Message) -> None:
         lines: list[bytes] = []
-        count = 0
+        line_count = 0
         length = None
         close = False
         for name, value in message.get("headers", ()):
@@ -438,9 +480,11 @@ class RequestCycle:
                 close = True
             elif name != b"transfer-encoding":
                 lines += (name, b": ", value, b"\r\n")
-                count += 1
-        joined = b"".join(lines)
+                line_count += 1
+
         # Line breaks could split the reply. One check for all headers is faster than one for each.
-        if not joined.count(b"\n") == joined.count(b"\r") == count or b"\0" in joined:
+        joined = b"".join(lines)
+        has_extra_breaks = joined.count(b"\n") != line_count or joined.count(b"\r") != line_count
+        if has_extra_breaks or b"\0" in joined:
             raise RuntimeError("a header value has a line break or a null")
         self.begin(message["status"], joined, length, close=close)

@@ -1,9 +1,8 @@
-"""Creates Exchanges, authenticates them, and answers requests to other services than S3.
+"""The steps that all APIs share: create the Exchange ``x``, which carries a request, and authenticate it.
 
 IAM, STS, S3 Control and the admin API are each a :class:`Service`, with its own operations and error format.
-All of them answer a request in these steps::
-
-    request -> Exchange -> row of the operation -> authenticate -> handler of the row -> reply or error
+A service finds the operation, authenticates the request, and calls the handler, which checks the permissions.
+A cluster node that may lack writes refuses to list, or to say that something is missing or denied.
 
 ``app.routing`` decides which service gets a request.
 """
@@ -59,8 +58,15 @@ def new_exchange(
     x.method = method
     x.raw_path = raw_path.decode("latin-1")
     x.raw_query = raw_query.decode("latin-1")
-    x.bucket_name = x.key = x.sender = None
-    x.bucket = x.object = x.upload = x.source = None
+
+    # Later steps set these if they apply to the request.
+    x.bucket_name = None
+    x.key = None
+    x.sender = None
+    x.bucket = None
+    x.object = None
+    x.upload = None
+    x.source = None
     x.error = ""
     return x
 
@@ -74,12 +80,16 @@ def read_head(
     budget: BodyBudget | None = None,
 ) -> None:
     """Set headers, query and body. ``limit``, ``budget``: see RequestBody. Raises S3Error."""
-    x.headers = decoded = decode_headers(headers)
+    decoded = decode_headers(headers)
+    x.headers = decoded
+    # This precedes reading the host, because it can replace the Host header with a proxy's X-Forwarded-Host.
     if proxies.networks:
         x.client, x.scheme = proxies.origin(x.client, x.scheme, decoded)
     x.host = decoded.get("host", "")
     x.query = parse_query(x.raw_query) if x.raw_query else {}
-    x.body = body = RequestBody(receive, x.method, decoded, limit, budget)
+
+    body = RequestBody(receive, x.method, decoded, limit, budget)
+    x.body = body
     if isinstance(x.sender, RequestCycle):
         body.reserve = x.sender.reserve
 
@@ -90,21 +100,28 @@ async def authenticate(x: Exchange) -> Authentication:
     From here on, the request counts for the share of its account and user.
     """
     if x.method != "GET":
+        # An upload is authorized again if this number changes while its body arrives. Read it before the
+        # user is loaded, or a change of permissions in between would go unnoticed.
         x.rights_seq = x.services.metadata.iam_seq
+
     for authenticator in x.services.authenticators:
-        finding = await authenticator.authenticate(x)
-        if finding is not None:
+        authentication = await authenticator.authenticate(x)
+        if authentication is not None:
             break
     else:
-        finding = _ANONYMOUS
-    enter_share(finding.identity)
-    if (admit := ADMISSION.get()) is not None:
-        admit(current_holder())
-    return finding
+        authentication = _ANONYMOUS
+
+    # A connection beyond the server's limit now replaces another one, or gets a 503. That depends on its
+    # account and user, so they are set first.
+    enter_share(authentication.identity)
+    admit_connection = ADMISSION.get()
+    if admit_connection is not None:
+        admit_connection(current_holder())
+    return authentication
 
 
 def enter_share(identity: Identity) -> None:
-    """Let the work of the current task count for this account and user."""
+    """Count the work of the current task for this account's and user's share of the server."""
     account = identity.account
     user = identity.user
     ACCOUNT.set("" if account is None else account.id)
@@ -132,40 +149,48 @@ class Service(ABC):
         """The reply to a request. Raises the S3Error that :meth:`error` returns."""
         is_stale_write = False
         try:
-            x.operation = operation = await self.find(x)
-            if x.method not in ("GET", "HEAD") and not operation.name.startswith(("Get", "List")):
-                # The wait is short, because some calls must work on a node without contact.
-                metadata = x.services.metadata
-                is_stale_write = not metadata.has_lease and not await catch_up(metadata, SHORT_WAIT)
+            operation = await self.find(x)
+            x.operation = operation
+
+            is_read = x.method in ("GET", "HEAD") or operation.name.startswith(("Get", "List"))
+            if not is_read and not x.services.metadata.has_lease:
+                # The other nodes of a cluster do not wait for a node without a lease, so it may lack their
+                # writes. The wait for these is short, because some calls must work on a node without contact.
+                has_caught_up = await catch_up(x.services.metadata, SHORT_WAIT)
+                is_stale_write = not has_caught_up
+
             if "authorization" in x.headers and PAYLOAD_HASH not in x.headers:
                 await self.read_signed(x)
             x.authentication = await authenticate(x)
             x.body.authenticated(x.authentication)
             x.headers = {**x.headers, **(x.authentication.query_headers or {})}
+
             assert operation.handler is not None
             reply = await operation.handler(x)
-            if is_doubtful(x):
+            if is_doubtful(x):  # a listing by a node that has lost contact may lack entries
                 raise MetadataBusy(CUT_OFF)
             return reply
         except Exception as fault:
-            is_unsure = is_doubtful(x, fault, is_stale_write=is_stale_write)
-            error = self.error(MetadataBusy(CUT_OFF) if is_unsure else fault, x)
+            if is_doubtful(x, fault, is_stale_write=is_stale_write):
+                error = self.error(MetadataBusy(CUT_OFF), x)
+            else:
+                error = self.error(fault, x)
             if error is None or error is fault:
                 raise
             raise error from fault
 
     async def read_signed(self, x: Exchange) -> bytes:
-        """The body, before the signature is verified. The handler can read it again.
+        """Read the body before the signature is verified. The handler can read it again.
 
         Clients of all services sign the hash of the body, but only S3 clients also send it. So it is computed
         and added to the headers.
         """
         body = await x.body.read(self.max_body_bytes)
 
-        async def again() -> MutableMapping[str, Any]:
+        async def receive_again() -> MutableMapping[str, Any]:
             return {"type": "http.request", "body": body}
 
         x.headers = {**x.headers, PAYLOAD_HASH: hashlib.sha256(body).hexdigest()}
-        x.body = RequestBody(again, x.method, x.headers, self.max_body_bytes)
+        x.body = RequestBody(receive_again, x.method, x.headers, self.max_body_bytes)
         x.body.received = len(body)
         return body

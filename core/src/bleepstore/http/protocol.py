@@ -1,16 +1,14 @@
-"""One HTTP/1.1 connection, parsed by httptools, with limits, timeouts and S3 errors.
+"""One HTTP/1.1 connection: parses its requests with httptools, and has them answered in order (RFC 9112).
 
-The connection limits sizes and times, and answers with S3 error documents. The error for bytes that are not
-a valid request is a *refusal*. It has a RequestCycle like any other reply, so that it is sent after the
-replies to earlier pipelined requests.
+Each request gets a RequestCycle, which passes on its body and writes its reply, and a *work*: the function
+that answers it. ``entry.work`` returns it, or ``None`` to let the ASGI application answer.
 
-For each request, ``entry.work`` returns the function that answers it. If it returns ``None``, the ASGI
-application answers.
+The connection *refuses* a request that is invalid, has too large a *head* (request line and headers), arrives
+too slowly, or exceeds MAX_PIPELINED. It answers the earlier requests, sends an S3 error, and closes. If the
+reply has already begun, it aborts instead. It also ends if it is idle, or the client stops reading.
 
-A connection is idle, in a header, in a body, or *lingering*. It lingers if the reply was sent before the end
-of the request: it discards the rest for a limited time, because closing at once would reset the connection
-before the client has read the reply. One timer per connection checks all timeouts.
-Authority: RFC 9112.
+If the client may still be sending after the last reply, the connection *lingers*: it discards input for a
+limited time. Closing at once would reset the connection before the client has read the reply.
 """
 
 from __future__ import annotations
@@ -59,19 +57,26 @@ class HttpProtocol(asyncio.Protocol):
         self.receiver = Receiver(self, state.input)
         transport.set_protocol(self.receiver)
         self.flow = Flow(self.transport, state.unread_replies)
+
         self.server = socket_address(transport.get_extra_info("sockname"))
         peer = transport.get_extra_info("peername")
         self.client = socket_address(peer) if isinstance(peer, tuple) else None
         self.peer = self.client[0] if self.client else ""
         self.tls = transport.get_extra_info("sslcontext") is not None
         self.scheme = "https" if self.tls else "http"
+
         self._renew_parser()
         self.url = b""
         self.headers: list[tuple[bytes, bytes]] = []
         self.in_header = False
+        """Whether the head of a request has begun, and is not complete yet."""
         self.refused = False
         self.lingering = False
-        self.resuming = False
+        self.in_artificial_head = False
+        """Whether the parser reads the head that ``_ignore_upgrade`` makes up, which is not a request."""
+
+        # The parser buffers an unfinished header without a limit, and does not report its position within a
+        # read. So the size of a head is estimated by two bounds.
         self.bytes_since_progress = 0
         """Lower bound of the bytes received since the last progress.
 
@@ -79,24 +84,29 @@ class HttpProtocol(asyncio.Protocol):
         """
         self.max_since_progress = 0
         """Upper bound of the same: it includes all bytes of the read in which the progress was made."""
+
         self.running: RequestCycle | None = None
         """The request that is being answered, or was answered last."""
         self.cycle: RequestCycle = _UNSET
         """The request that was received last. It is set if ``running`` is."""
         self.waiting: deque[tuple[RequestCycle, Work]] = deque()
         """Pipelined requests that wait until ``running`` is answered, in order."""
+
         now = self.loop.time()
         self.state_since = now
         """When the current state (idle, header, lingering) began."""
         self.last_received = now
         """When the last byte was received."""
-        self.unread = 0
+        self.unread_bytes = 0
+        """Bytes of replies that waited for the client at the last check of the timeouts."""
         self.unread_since = now
+        """When that number last changed, or was 0."""
         self.timer = self.loop.call_later(state.timeouts.poll_interval, self._check_timeouts)
         state.limit.add(self)
 
     @property
     def holder(self) -> Holder:
+        """The account and the user that this connection counts for."""
         return self.flow.holder
 
     @property
@@ -110,29 +120,36 @@ class HttpProtocol(asyncio.Protocol):
             self.state.runner.stop()
         self.state.limit.remove(self)
         self.timer.cancel()
+
         for cycle in (self.running, *(queued for queued, _ in self.waiting)):
             if cycle is not None and not cycle.response_complete:
                 cycle.disconnected = True
                 cycle.wake()
         self.waiting.clear()
-        self.flow.resume_writing()
-        self.parser = self.cycle = self.running = _UNSET  # they refer back to this connection
+        self.flow.resume_writing()  # otherwise a reply that waits for the client would wait forever
+
+        # These refer back to the connection, which would stay in memory until a garbage collection.
+        self.parser = _UNSET
+        self.cycle = _UNSET
+        self.running = None
         if exc is None:
             self.transport.close()
 
     def eof_received(self) -> bool | None:
-        """The client has stopped sending, but may still read replies. True keeps the connection open."""
-        if self.tls or self.lingering or self.running is None or self.running.response_complete:
+        """Handle a client that has stopped sending. Returns True to stay open for the pending replies."""
+        if self.tls or self.lingering:
+            return None
+        if self.running is None or self.running.response_complete:
             return None
         self.cycle.half_close()
         return True
 
     def pause_writing(self) -> None:
-        """Too many bytes of replies wait for the client."""
+        """Pause the reply, because too many bytes wait for the client."""
         self.flow.pause_writing()
 
     def resume_writing(self) -> None:
-        """The client has read most of the waiting bytes."""
+        """Continue the reply, because the client has read most of the waiting bytes."""
         self.flow.resume_writing()
 
     def shutdown(self) -> None:
@@ -153,6 +170,8 @@ class HttpProtocol(asyncio.Protocol):
         self.last_received = self.loop.time()
         if self.refused or self.lingering:
             return
+
+        # Count before parsing, because the parser's callbacks read the bounds and reset the lower one.
         size = len(data)
         self.bytes_since_progress += size
         self.max_since_progress += size
@@ -161,11 +180,13 @@ class HttpProtocol(asyncio.Protocol):
         except httptools.HttpParserError as error:
             self._refuse(parser_error(error))
             return
-        if not self.bytes_since_progress:
+
+        made_progress = not self.bytes_since_progress
+        if made_progress:
             self.max_since_progress = size
         elif self.bytes_since_progress > self.state.header_bytes:
             if self.in_header:
-                self._refuse(self._too_large())
+                self._refuse(self._head_too_large())
             elif self.running is not None and self.cycle.more_body:
                 self._refuse(S3Error("InvalidRequest", "A chunk header or the trailers are too long."))
 
@@ -189,11 +210,11 @@ class HttpProtocol(asyncio.Protocol):
         while data:
             try:
                 self.parser.feed_data(data)
+                return
             except httptools.HttpParserUpgrade as upgrade:
-                data = data[upgrade.args[0] :]
+                parsed_bytes = upgrade.args[0]
+                data = data[parsed_bytes:]
                 self._ignore_upgrade()
-                continue
-            return
 
     def _ignore_upgrade(self) -> None:
         """Continue with HTTP/1.1 after a request to upgrade, as RFC 9110 section 7.8 allows.
@@ -202,19 +223,20 @@ class HttpProtocol(asyncio.Protocol):
         artificial request head with the same framing.
         """
         self._renew_parser()
-        left = self.cycle.body_left
-        if left == 0:
+        length = self.cycle.body_left
+        if length == 0:
             return
-        framing = b"Transfer-Encoding: chunked" if left is None else b"Content-Length: %d" % left
-        self.resuming = True
-        self.parser.feed_data(b"PUT / HTTP/1.1\r\n" + framing + b"\r\n\r\n")
-        self.resuming = False
 
-    # --- what the parser found --------------------------------------------------------------------
+        framing = b"Transfer-Encoding: chunked" if length is None else b"Content-Length: %d" % length
+        self.in_artificial_head = True
+        self.parser.feed_data(b"PUT / HTTP/1.1\r\n" + framing + b"\r\n\r\n")
+        self.in_artificial_head = False
+
+    # --- callbacks of the parser ------------------------------------------------------------------
 
     def on_message_begin(self) -> None:
         """Prepare for the head of a request."""
-        if self.resuming:
+        if self.in_artificial_head:
             return
         self.in_header = True
         self.state_since = self.last_received
@@ -223,7 +245,7 @@ class HttpProtocol(asyncio.Protocol):
 
     def on_url(self, url: bytes) -> None:
         """Add a piece of the request target."""
-        if self.resuming:
+        if self.in_artificial_head:
             return
         self.url += url
 
@@ -234,14 +256,17 @@ class HttpProtocol(asyncio.Protocol):
 
     def on_headers_complete(self) -> None:
         """Start the request, or queue it until the earlier ones are answered."""
-        if self.resuming:
+        if self.in_artificial_head:
             return
+
+        # An S3Error passes through the parser to data_received, which refuses the request with it.
         if self.max_since_progress > self.state.header_bytes or len(self.headers) > MAX_HEADERS:
-            self._check_size()
+            self._check_head_size()
         version = self.parser.get_http_version()
-        length, expects = read_framing(self.headers, version)
+        length, expects_continue = read_framing(self.headers, version)
         self.in_header = False
         self.bytes_since_progress = 0
+
         method = self.parser.get_method().decode("ascii")
         if version not in ("1.1", "1.0"):
             raise S3Error("InvalidRequest", "The request is not HTTP/1.1.")
@@ -250,25 +275,33 @@ class HttpProtocol(asyncio.Protocol):
         host, raw_path, query = split_target(self.url)
         if host is not None:
             # The host in the target has precedence over the Host header (RFC 9112 section 3.2.2).
-            self.headers[:] = [pair for pair in self.headers if pair[0] != b"host"]
+            self.headers[:] = [(name, value) for name, value in self.headers if name != b"host"]
             self.headers.append((b"host", host))
         if len(self.waiting) >= MAX_PIPELINED:
             raise S3Error("ServiceUnavailable")
+
         keep_alive = version == "1.1" and self.parser.should_keep_alive()
         if keep_alive and self.state.surplus:
+            # This process is busier than the others. One of them may accept the client's next connection.
             self.state.surplus -= 1
             keep_alive = False
-        cycle = RequestCycle(self, method, length, keep_alive, expects, version == "1.0")
+
+        is_http10 = version == "1.0"
+        cycle = RequestCycle(self, method, length, keep_alive, expects_continue, is_http10)
         work = self.state.entry.work(raw_path, query, self.headers, self.peer, self.scheme)
-        cycle.may_share_task = work is not None and length == 0 and method in SAFE_METHODS
-        self._enqueue(cycle, work or asgi_work(self, version, method, raw_path, query))
+        if work is None:
+            work = asgi_work(self, version, method, raw_path, query)
+        else:
+            cycle.may_share_task = length == 0 and method in SAFE_METHODS
+        self._enqueue(cycle, work)
 
-    def _check_size(self) -> None:
-        size = len(self.url) + sum(len(name) + len(value) + 4 for name, value in self.headers)
+    def _check_head_size(self) -> None:
+        separators = 4  # ": " and the line break
+        size = len(self.url) + sum(len(name) + len(value) + separators for name, value in self.headers)
         if size > self.state.header_bytes or len(self.headers) > MAX_HEADERS:
-            raise self._too_large()
+            raise self._head_too_large()
 
-    def _too_large(self) -> S3Error:
+    def _head_too_large(self) -> S3Error:
         return S3Error("RequestHeaderSectionTooLarge", MaxSizeAllowed=str(self.state.header_bytes))
 
     def on_body(self, body: bytes) -> None:
@@ -277,7 +310,8 @@ class HttpProtocol(asyncio.Protocol):
         cycle = self.cycle
         if cycle.body_left is not None:
             cycle.body_left -= len(body)
-        elif len(cycle.pieces) >= MAX_PIECES:  # the short way, because one read can bring 20,000 chunks
+        elif len(cycle.pieces) >= MAX_PIECES:
+            # One read of a chunked body can contain 20,000 tiny chunks, so skip the work of add_piece.
             cycle.pieces.append(body)
             self.flow.pause_reading()
             return
@@ -287,12 +321,16 @@ class HttpProtocol(asyncio.Protocol):
         """Pass received bytes of the body to the application, and pause reading if too many wait."""
         cycle = self.cycle
         if cycle.response_complete:
-            return
+            return  # the request is answered, and the rest of its body is discarded
         cycle.pieces.append(body)
         cycle.buffered += len(body)
+
+        # Reading resumes when the application asks for more of the body.
         if (
             cycle.buffered > MAX_BUFFERED
-            or (cycle.body_left or 0) >= MIN_IN_PLACE  # the rest waits for its own memory, to save copies
+            # A large rest waits until the application reserves memory for it, which saves copies.
+            or (cycle.body_left or 0) >= MIN_IN_PLACE
+            # The bodies of all requests together use too much memory.
             or (cycle.body_left != 0 and self.state.entry.budget.scarce)
         ):
             self.flow.pause_reading()
@@ -307,9 +345,9 @@ class HttpProtocol(asyncio.Protocol):
         cycle.more_body = False
         cycle.wake()
         if cycle.response_complete:
-            self.state_since = self.last_received
+            self.state_since = self.last_received  # the connection is idle from now on
 
-    # --- order --------------------------------------------------------------------------------------
+    # --- the order of requests ----------------------------------------------------------------------
 
     def _enqueue(self, cycle: RequestCycle, work: Work) -> None:
         self.cycle = cycle
@@ -321,10 +359,15 @@ class HttpProtocol(asyncio.Protocol):
 
     def _run(self, cycle: RequestCycle, work: Work) -> None:
         self.running = cycle
-        self.flow.context = context = copy_context()
+        context = copy_context()
+        self.flow.context = context
+
+        # A connection beyond the server's limit is a guest. Whether it may stay depends on its account, so
+        # ``entrance.authenticate`` calls this function as soon as the account is known.
         limit = self.state.limit
         if self in limit.guests and not limit.admit_if_free(self):
             context.run(ADMISSION.set, partial(limit.admit, self))
+
         self.state.runner.start(cycle, work, context)
 
     def on_response_complete(self) -> None:
@@ -333,6 +376,7 @@ class HttpProtocol(asyncio.Protocol):
         if cycle is None or self.transport.is_closing():
             return
         cycle.pieces.clear()
+
         if not cycle.keep_alive:
             if cycle.lingers or self.refused:
                 self._linger()
@@ -340,28 +384,41 @@ class HttpProtocol(asyncio.Protocol):
                 self.state_since = self.loop.time()
                 self.transport.close()
             return
+
         if self.flow.read_paused:
             self.flow.resume_reading()
         self.state_since = self.loop.time()
         if self.waiting:
-            self._run(*self.waiting.popleft())
+            next_cycle, work = self.waiting.popleft()
+            self._run(next_cycle, work)
 
     def _refuse(self, error: S3Error) -> None:
         """Reply with ``error`` after the earlier requests are answered, and ignore all further input."""
         self.refused = True
         cycle = self.cycle
-        if self.running and not self.in_header and cycle.more_body and cycle.message is self.headers:
+        is_in_body = (
+            self.running is not None
+            and not self.in_header
+            and cycle.more_body
+            and cycle.request_headers is self.headers  # no later request has begun
+        )
+        if is_in_body:
+            # The request already has a cycle, and must not get a second reply.
             if cycle.response_started:
                 self.transport.abort()
             else:
                 cycle.fail(error)
             return
-        refusal = RequestCycle(self, self._method(), length=None, keep_alive=False)
-        # The target may be invalid or incomplete. It is only used in the error document and the logs.
-        raw_path = self.url.partition(b"?")[0][:1024] or b"/"
-        self._enqueue(refusal, self.state.entry.refusal(error, raw_path, self.peer, self.scheme))
 
-    def _method(self) -> str:
+        # The error waits in the queue, or the client would take it for the reply to an earlier request.
+        refusal = RequestCycle(self, self._refused_method(), length=None, keep_alive=False)
+        # The target may be invalid or incomplete. It is only used in the error document and the logs.
+        raw_path, _, _ = self.url.partition(b"?")
+        shown_path = raw_path[:1024] or b"/"
+        work = self.state.entry.refusal(error, shown_path, self.peer, self.scheme)
+        self._enqueue(refusal, work)
+
+    def _refused_method(self) -> str:
         try:
             return str(self.parser.get_method().decode("ascii"))
         except Exception:  # the request line is invalid
@@ -375,28 +432,32 @@ class HttpProtocol(asyncio.Protocol):
         if self.transport.can_write_eof():
             self.transport.write_eof()
 
-    # --- time ---------------------------------------------------------------------------------------
+    # --- timeouts -----------------------------------------------------------------------------------
 
     def _check_timeouts(self) -> None:
         """Close the connection if a timeout has expired. Runs every ``poll_interval`` seconds."""
         timeouts = self.state.timeouts
         self.timer = self.loop.call_later(timeouts.poll_interval, self._check_timeouts)
+
         now = self.loop.time()
+        time_in_state = now - self.state_since
         if self._client_is_stuck(now):
             self.transport.abort()
         elif self.lingering:
-            idle = now - self.last_received > timeouts.linger_idle
-            if idle or now - self.state_since > timeouts.linger:
+            is_silent = now - self.last_received > timeouts.linger_idle
+            if is_silent or time_in_state > timeouts.linger:
                 self.transport.abort()
         elif self.transport.is_closing():
-            if self.tls and self.unread == 0 and now - self.state_since > timeouts.linger_idle:
-                self.transport.abort()  # the transport waits for the client's close_notify, see shutdown
+            waits_for_close_notify = self.tls and self.unread_bytes == 0  # see shutdown
+            if waits_for_close_notify and time_in_state > timeouts.linger_idle:
+                self.transport.abort()
         elif self.in_header:
-            waiting = not (self.flow.read_paused or self.refused)
-            if waiting and now - self.state_since > timeouts.header:
+            waits_for_client = not (self.flow.read_paused or self.refused)
+            if waits_for_client and time_in_state > timeouts.header:
                 self._refuse(S3Error("RequestTimeout"))
         elif self.running is None or (self.running.response_complete and not self.running.more_body):
-            if now - self.state_since > self.state.keep_alive:
+            # The connection is idle.
+            if time_in_state > self.state.keep_alive:
                 self.transport.close()
         else:
             self._check_body_timeout(self.running, now)
@@ -404,16 +465,19 @@ class HttpProtocol(asyncio.Protocol):
     def _client_is_stuck(self, now: float) -> bool:
         """Whether the client has read nothing of its reply for ``timeouts.reply`` seconds."""
         size = self.transport.get_write_buffer_size()
-        if size == 0 or size != self.unread:
-            self.unread = size
+        if size == 0 or size != self.unread_bytes:
+            self.unread_bytes = size
             self.unread_since = now
         return size > 0 and now - self.unread_since > self.state.timeouts.reply
 
     def _check_body_timeout(self, cycle: RequestCycle, now: float) -> None:
-        waiting = cycle.more_body and not cycle.pieces and not self.flow.read_paused and not self.refused
-        expired = now - self.last_received > self.state.timeouts.body
-        if not waiting or cycle.waiting_for_100_continue or not expired:
+        if self.refused or not cycle.more_body:
             return
+        if cycle.pieces or self.flow.read_paused or cycle.waiting_for_100_continue:
+            return  # the server causes the delay, not the client
+        if now - self.last_received <= self.state.timeouts.body:
+            return
+
         self.refused = True
         if cycle.response_started:
             self.transport.abort()

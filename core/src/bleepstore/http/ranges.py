@@ -1,7 +1,8 @@
-"""Parses the ``Range`` header (RFC 9110 section 14).
+"""Parses the ``Range`` header (RFC 9110 section 14), and the range of a copy source.
 
 S3 supports a single range in bytes. It ignores invalid headers, other units and several ranges, and returns
-the whole object.
+the whole object. A range that begins after the object's last byte gets a 416, and one that only ends after it
+is shortened. The range of a copy source is refused in all these cases.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from bleepstore.errors import S3Error
 
 
 class Span(NamedTuple):
-    """``length`` bytes from ``start``."""
+    """A part of an object: ``length`` bytes from ``start``."""
 
     start: int
     length: int
@@ -36,22 +37,31 @@ def parse_range(header: str | None, size: int) -> Span | None:
     unit, equals, ranges = header.partition("=")
     if not equals or unit.strip().lower() != "bytes":
         return None
+
     first, dash, last = ranges.partition("-")
-    first, last = first.strip(), last.strip()
-    if not dash or not (first or last) or not _number(first) or not _number(last):
+    first = first.strip()
+    last = last.strip()
+    if not dash or not (first or last):
         return None
+    if not _is_number_or_empty(first) or not _is_number_or_empty(last):
+        return None  # this includes several ranges, whose comma is not a digit
+
+    # "-500" means the last 500 bytes.
     if not first:
         length = min(int(last), size)
         if length == 0:
             raise Unsatisfiable
         return Span(size - length, length)
+
+    # "500-999" includes both ends, and "500-" extends to the end of the object.
     start = int(first)
     end = int(last) if last else size - 1
     if last and end < start:
         return None
     if start >= size:
         raise Unsatisfiable
-    return Span(start, min(end, size - 1) - start + 1)
+    end = min(end, size - 1)
+    return Span(start, end - start + 1)
 
 
 def invalid_range(header: str, size: int) -> S3Error:
@@ -70,7 +80,9 @@ def parse_copy_range(header: str, size: int) -> Span:
     Raises S3Error InvalidArgument for every invalid range, also for one that ends after the source.
     """
     first, _dash, last = header.removeprefix("bytes=").partition("-")
-    if not header.startswith("bytes=") or not (first and last and _number(first) and _number(last)):
+    has_both_ends = first != "" and last != ""
+    are_numbers = _is_number_or_empty(first) and _is_number_or_empty(last)
+    if not (header.startswith("bytes=") and has_both_ends and are_numbers):
         raise S3Error(
             "InvalidArgument",
             "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last "
@@ -78,6 +90,7 @@ def parse_copy_range(header: str, size: int) -> Span:
             ArgumentName="x-amz-copy-source-range",
             ArgumentValue=header,
         )
+
     start = int(first)
     end = int(last)
     if not start <= end < size:
@@ -90,5 +103,5 @@ def parse_copy_range(header: str, size: int) -> Span:
     return Span(start, end - start + 1)
 
 
-def _number(text: str) -> bool:
+def _is_number_or_empty(text: str) -> bool:
     return text == "" or (text.isascii() and text.isdecimal() and len(text) <= 20)

@@ -1,4 +1,4 @@
-"""Writes a reply: first its head, then the pieces of its body.
+"""Writes a reply: first its *head* (status and headers), then the pieces of its body.
 
 ``cycle.RequestCycle`` writes to a connection of this server, and :class:`AsgiWriter` to another ASGI server.
 """
@@ -36,37 +36,39 @@ class ReplyWriter(Protocol):
 
 
 class AsgiWriter:
-    """Writes a reply as ASGI messages."""
+    """A :class:`ReplyWriter` that sends ASGI messages."""
 
     def __init__(self, send: Send) -> None:
         self._send = send
-        self._start: Message | None = None
-        self.status = self.sent = 0
+        self._unsent_head: Message | None = None
+        self.status = 0
+        self.sent = 0
 
     def begin(self, status: int, lines: bytes, length: int | None, *, close: bool = False) -> None:
-        """See :class:`ReplyWriter`."""
+        """Keep the head until the first piece."""
         self.status = status
         headers = []
-        for line in lines.split(b"\r\n")[:-1]:
+        for line in lines.split(b"\r\n")[:-1]:  # nothing follows the last line break
             name, _, value = line.partition(b": ")
             headers.append((name.lower(), value))
         if length is not None:
             headers.append((b"content-length", b"%d" % length))
         if close:
             headers.append((b"connection", b"close"))
-        self._start = {"type": "http.response.start", "status": status, "headers": headers}
+        self._unsent_head = {"type": "http.response.start", "status": status, "headers": headers}
 
     async def piece(self, data: bytes) -> None:
-        """See :class:`ReplyWriter`."""
+        """Send a piece of the body."""
         await self._write(data, more=True)
 
     async def end(self, data: bytes = b"") -> None:
-        """See :class:`ReplyWriter`."""
+        """Send the last piece."""
         await self._write(data, more=False)
 
     async def _write(self, data: bytes, *, more: bool) -> None:
-        start, self._start = self._start, None
-        if start is not None:
-            await self._send(start)
+        head = self._unsent_head
+        if head is not None:
+            self._unsent_head = None
+            await self._send(head)
         await self._send({"type": "http.response.body", "body": data, "more_body": more})
         self.sent += len(data)

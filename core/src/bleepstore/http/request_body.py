@@ -1,12 +1,18 @@
-"""Receives the body of a request in pieces, decodes it, and verifies its digests.
+"""Receives the body of a request in pieces, decodes aws-chunked, and verifies the declared digests.
 
-If a digest is wrong, the iteration raises an error instead of ending. Received bytes are joined to pieces of
-about 1 MiB (``piece``), so that storage writes are large. A thread hashes one piece while the next one is
-received. Small pieces are hashed on the event loop, because switching to a thread would take longer than the
-hash. At most three pieces of a body are in memory, or one small piece if the bodies of all requests use too
-much memory (``body_budget``). The only upload of a process may have larger pieces. ``framing`` decodes
-aws-chunked, and ``digests`` compares the digests.
+A body is read once. A *document*, such as XML, is read into memory with ``read``. The data of an object are
+iterated in *pieces* of about 1 MiB, or taken with ``whole`` or ``unverified``. Pieces are passed on before
+they are verified: if a digest is wrong, the iteration raises an error instead of ending. A body is also
+refused if it exceeds its limit, ends early, or is an object without a declared length.
+
+The *budget* (``body_budget``) counts the memory of all bodies in the process. If it is used up, documents are
+refused with SlowDown, and objects continue with small pieces.
 """
+
+# Received bytes are joined to pieces of the size ``Body.piece``, so that storage writes are large. A thread
+# hashes one piece while the next one is received. Small pieces are hashed on the event loop, because a switch
+# to a thread would take longer than the hash. At most three pieces of a body are in memory, or one small one
+# if the budget is used up. The only upload of a process may have larger pieces.
 
 from __future__ import annotations
 
@@ -42,7 +48,7 @@ MIN_LONE_BODY = 8 * LONE_PIECE
 FRAMING_SHARE = 64
 """In chunks of 8 KiB or more, the framing adds less than this fraction (1/64) to a piece."""
 MAX_DRAINED = 64 * 1024
-"""If at most this many bytes of a body are unread, they are discarded, and the connection stays open."""
+"""``drain`` discards the unread rest of a body of at most this size, so that the connection stays open."""
 
 
 class VerifiedBody(Body):
@@ -65,14 +71,14 @@ class VerifiedBody(Body):
     @property
     def md5(self) -> str:
         """MD5 of the whole body, in hex."""
-        return self._finished().md5
+        return self._final_digests().md5
 
     @property
     def checksum(self) -> Checksum | None:
         """The checksum of the whole body. ``None`` if the client sent none and none was required."""
-        return self._finished().checksum
+        return self._final_digests().checksum
 
-    def _finished(self) -> Digests:
+    def _final_digests(self) -> Digests:
         if self._digests is None or not self._ended:
             raise RuntimeError("the body has not been read to its end")
         return self._digests
@@ -85,16 +91,16 @@ class RequestBody(VerifiedBody):
         "_account",
         "_begun",
         "_budget",
-        "_checksums",
-        "_counted",
+        "_has_all_chunks",
         "_headers",
+        "_is_document",
         "_limit",
         "_method",
         "_receive",
-        "_received",
         "_scheme",
         "_sha256",
         "_signer",
+        "_verifies_checksums",
         "held",
         "length",
         "reserve",
@@ -108,56 +114,66 @@ class RequestBody(VerifiedBody):
         limit: int,
         budget: BodyBudget | None = None,
     ) -> None:
-        """``limit``: maximum size in bytes if the body is iterated (``limits.put_bytes``)."""
-        self._required = self._digests = None  # as ``super().__init__()``, which takes as long as the rest
+        """Create a body whose iteration accepts at most ``limit`` bytes (``limits.put_bytes``)."""
+        # This repeats ``super().__init__()``, whose call would take as long as the rest of this method.
+        self._required = None
+        self._digests = None
         self._ended = False
         self.received = 0
+
         self._budget = budget
         self._account: str | None = None
         """Canonical id; ``""`` for an unsigned request, ``None`` before the authentication."""
-        self._counted = False
+        self._is_document = False
+        """Whether the budget counts this body as a document, and not as pieces of an object."""
         self.held = 0
         """Number of bytes of this body in the budget: of a document, or of pieces that are not stored yet."""
+
         self._receive = receive
         self.reserve: Callable[[int], int] | None = None
         """:meth:`~bleepstore.http.cycle.RequestCycle.reserve`. ``None`` if another ASGI server runs this
         one."""
         self._method = method
         self._limit = limit
-        self._take(headers)
+        self._use_headers(headers)
         self._signer: ChunkSigner | None = None
-        self._checksums = True
+        self._verifies_checksums = True
         self._begun = False
-        self._received = False
+        self._has_all_chunks = False
+        """Whether the decoder was given the last bytes of an aws-chunked body."""
 
-    def _take(self, headers: Mapping[str, str]) -> None:
+    def _use_headers(self, headers: Mapping[str, str]) -> None:
         self._headers = headers
+        # This header has the hash of the body, or names a *scheme*: a variant of aws-chunked, which frames
+        # the data in chunks, with or without signatures and trailers.
         self._sha256 = headers.get("x-amz-content-sha256", "")
-        self._scheme = PLAIN
-        name = "content-length"
         if self._sha256.startswith("STREAMING-"):
-            self._scheme = SCHEMES.get(self._sha256, PLAIN)
-            name = "x-amz-decoded-content-length"
-        self.length = content_length(headers[name]) if name in headers else None
+            self._scheme = SCHEMES.get(self._sha256, PLAIN)  # _check_framing refuses an unknown scheme
+            length_header = "x-amz-decoded-content-length"
+        else:
+            self._scheme = PLAIN
+            length_header = "content-length"
+        self.length = content_length(headers[length_header]) if length_header in headers else None
 
-    # called by the pipeline and by handlers before the body is read
+    # --- called by the pipeline and by handlers before the body is read -------------------------------
 
     def authenticated(self, authentication: Authentication) -> None:
         """Use the result of the authentication. Raises S3Error for an invalid ``x-amz-content-sha256``."""
         self._signer = authentication.chunk_signer
         account = authentication.identity.account
         self._account = "" if account is None else account.id
-        if authentication.query_headers:
-            self._take({**self._headers, **authentication.query_headers})
+
+        if authentication.query_headers:  # a presigned URL can have headers in its query
+            self._use_headers({**self._headers, **authentication.query_headers})
         if authentication.payload and not self._sha256:
-            self._take({**self._headers, "x-amz-content-sha256": authentication.payload})
+            self._use_headers({**self._headers, "x-amz-content-sha256": authentication.payload})
         if self._sha256.startswith("STREAMING-"):
             self._check_framing()
 
     def ignore_checksums(self) -> None:
         """Ignore ``x-amz-checksum-*``, which describe the object and not the body of
         CompleteMultipartUpload."""
-        self._checksums = False
+        self._verifies_checksums = False
 
     @property
     def source(self) -> object:
@@ -177,26 +193,26 @@ class RequestBody(VerifiedBody):
         self._receive = slowly
         self.reserve = None
 
-    # reading
+    # --- reading --------------------------------------------------------------------------------------
 
     def __aiter__(self) -> AsyncIterator[bytes]:
-        return self._pieces(self._limit, strict=True)
+        return self._pieces(self._limit, needs_length=True)
 
     async def read(self, limit: int) -> bytes:
         """Read and verify a document of at most ``limit`` bytes. It may lack a Content-Length.
 
         Also raises S3Error SlowDown if the documents of all requests use too much memory.
         """
-        self._counted = self._budget is not None
-        pieces = [piece async for piece in self._pieces(limit, strict=False)]
+        self._is_document = self._budget is not None
+        pieces = [piece async for piece in self._pieces(limit, needs_length=False)]
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
     def release(self) -> None:
         """Subtract this body from the budget, after the request is answered."""
-        if self._counted and self._budget is not None:
+        if self._is_document and self._budget is not None:
             self._budget.give_back(self.held, self._account or "")
             self.held = 0
-        self._keep(0)
+        self._hold_only(0)
         self._budget = None
 
     async def wait_for_disconnect(self) -> None:
@@ -206,77 +222,95 @@ class RequestBody(VerifiedBody):
                 pass
 
     async def drain(self) -> bool:
-        """Discard the unread rest if it is small. Returns False if the connection must be closed."""
-        if self._ended or (not self._begun and self._empty()):
+        """Discard the unread rest of a small body. Returns False if the connection must be closed."""
+        if self._ended or (not self._begun and self._is_empty()):
             return True
-        left = content_length(self._headers.get("content-length"))
-        if left is None or left > MAX_DRAINED or (not self._begun and "expect" in self._headers):
+        length = content_length(self._headers.get("content-length"))
+        if length is None or length > MAX_DRAINED:
             return False
+        if not self._begun and "expect" in self._headers:
+            return False  # reading would send 100 Continue, and so ask for the unwanted body
+
         try:
-            while (await self._pull())[1]:
-                pass
+            more = True
+            while more:
+                _, more = await self._receive_bytes()
         except S3Error:
             return False
         self._ended = True
         return True
 
-    def _empty(self) -> bool:
+    def _is_empty(self) -> bool:
         """Whether the request has no body."""
         return "transfer-encoding" not in self._headers and self._headers.get("content-length", "0") == "0"
 
     async def whole(self) -> tuple[bytes, Callable[[], None]] | None:
-        """Receive the body as one piece, if it has a suitable size. Otherwise, iterate it.
+        """Receive the body as one piece. Returns ``None`` if its size is unsuitable: iterate it then.
 
-        Returns the data, and a function that verifies it. Call the function in a thread.
+        The result is the data, and a function that verifies it. Call the function in a thread.
         """
-        largest = MAX_WHOLE if self._budget is None or self._budget.ample else self._piece_size()
+        has_ample_memory = self._budget is None or self._budget.ample
+        largest = MAX_WHOLE if has_ample_memory else self._piece_size()
         if self.length is None or not MAX_HASHED_INLINE < self.length <= largest:
             return None
+
         self.piece = self.length
-        digests = self._begin(self._limit, strict=True)
+        digests = self._begin(self._limit, needs_length=True)
         decoder = self._decoder()
         pieces = []
         more = True
         while more:
-            piece, more = await self._gather(decoder)
+            piece, more = await self._receive_piece(decoder)
             pieces.append(piece)
             self.received += len(piece.data)
 
         def verify() -> None:
             for piece in pieces:
                 digests.absorb(piece)
-            self._end(digests, decoder)
+            self._verify_end(digests, decoder)
 
-        return pieces[0].data if len(pieces) == 1 else b"".join(piece.data for piece in pieces), verify
+        if len(pieces) == 1:
+            return pieces[0].data, verify
+        return b"".join(piece.data for piece in pieces), verify
 
     def unverified(self) -> AsyncIterator[tuple[bytes, Callable[[], None]]] | None:
-        """The pieces of a body that is too large to hash it on the event loop."""
-        return None if self.length is None or self.length <= MAX_HASHED_INLINE else self._unverified()
+        """The pieces, each with a function that verifies it. Call these in order, in a thread.
+
+        Returns ``None`` if the body is small or of unknown length: iterate it then.
+        """
+        if self.length is None or self.length <= MAX_HASHED_INLINE:
+            return None
+        return self._unverified()
 
     async def _unverified(self) -> AsyncIterator[tuple[bytes, Callable[[], None]]]:
-        digests = self._begin(self._limit, strict=True)
+        digests = self._begin(self._limit, needs_length=True)
         decoder = self._decoder()
 
         def verify(piece: Piece, *, last: bool) -> None:
             digests.absorb(piece)
             digests.check()
             if last:
-                self._end(digests, decoder)
+                self._verify_end(digests, decoder)
 
+        usual_size = self.piece
+        is_default_size = usual_size == Body.piece  # a size that the backend has chosen must stay
+        may_grow = is_default_size and (self.length or 0) >= MIN_LONE_BODY
         more = True
-        usual = self.piece
-        may_grow = usual == Body.piece and (self.length or 0) >= MIN_LONE_BODY  # a backend's own size stays
         while more:
-            piece, more = await self._gather(decoder)
+            piece, more = await self._receive_piece(decoder)
             size = len(piece.data)
             self.received += size
             if self.received > self._limit:
                 raise _too_large(self.received, self._limit)
+
             yield piece.data, partial(verify, piece, last=not more)
             del piece  # otherwise it would stay in memory while the next one is received
-            self._keep(0 if self._is_scarce() else size)  # the backend limits what it has not written yet
+
+            # Earlier pieces no longer count, because the backend has its own limit for unwritten data.
+            self._hold_only(0 if self._is_scarce() else size)
             if may_grow and self._budget is not None:
-                self.piece = LONE_PIECE if self._budget.pieces == self.held else usual
+                is_only_upload = self._budget.pieces == self.held
+                self.piece = LONE_PIECE if is_only_upload else usual_size
 
     def _decoder(self) -> ChunkDecoder | None:
         if self._scheme is PLAIN:
@@ -284,60 +318,72 @@ class RequestBody(VerifiedBody):
         assert self.length is not None
         return ChunkDecoder(self._scheme, self.length)
 
-    async def _pieces(self, limit: int, *, strict: bool) -> AsyncIterator[bytes]:
-        digests = self._begin(limit, strict=strict)
-        if self._scheme is PLAIN and self._empty() and "expect" not in self._headers:
+    async def _pieces(self, limit: int, *, needs_length: bool) -> AsyncIterator[bytes]:
+        digests = self._begin(limit, needs_length=needs_length)
+        if self._scheme is PLAIN and self._is_empty() and "expect" not in self._headers:
             digests.absorb(Piece(b"", []))
-            self._end(digests, None)
+            self._verify_end(digests, None)
             return
+
         decoder = self._decoder()
-        running: asyncio.Future[None] | None = None
+        hashing: asyncio.Future[None] | None = None
         total = 0
         more = True
         while more:
-            piece, more = await self._gather(decoder)
-            self.received = total = total + len(piece.data)
+            piece, more = await self._receive_piece(decoder)
+            size = len(piece.data)
+            total += size
+            self.received = total
             if total > limit:
                 raise _too_large(total, limit)
-            if running is not None:
-                await running
-                running = None
-                digests.check()
-            if len(piece.data) <= MAX_HASHED_INLINE:
+
+            # The digests need the pieces in order, so the thread must finish the previous one first.
+            if hashing is not None:
+                await hashing
+                hashing = None
+                digests.check()  # the signatures of the chunks so far
+            if size <= MAX_HASHED_INLINE:
                 digests.absorb(piece)
             else:
-                running = asyncio.get_running_loop().run_in_executor(None, digests.absorb, piece)
-            if not more and running is None:
-                self._end(digests, decoder)
-            size = len(piece.data)
+                hashing = asyncio.get_running_loop().run_in_executor(None, digests.absorb, piece)
+            if not more and hashing is None:
+                self._verify_end(digests, decoder)
+
             if size:
                 yield piece.data
             del piece  # otherwise it would stay in memory while the next one is received
-            if self.held and not self._counted:
-                # This piece may still be hashed and written while the next one is received.
-                if running is not None and self._is_scarce():
-                    await running
-                    size = 0
-                self._keep(size)
-        if running is not None:
-            await running
-            self._end(digests, decoder)
 
-    def _begin(self, limit: int, *, strict: bool) -> Digests:
+            if self.held and not self._is_document:
+                if hashing is not None and self._is_scarce():
+                    await hashing
+                    self._hold_only(0)
+                else:
+                    # This piece may still be hashed and written while the next one is received.
+                    self._hold_only(size)
+
+        if hashing is not None:  # a thread has the last piece, so the loop could not verify the body
+            await hashing
+            self._verify_end(digests, decoder)
+
+    def _begin(self, limit: int, *, needs_length: bool) -> Digests:
+        """Check the headers before the first byte is read, and create the digests."""
         if self._begun:
             raise RuntimeError("a body is read once")
+
         headers = self._headers
         if self._sha256.startswith("STREAMING-"):
             self._check_framing()
-        elif strict and self.length is None:
+        elif needs_length and self.length is None:
             if "transfer-encoding" in headers:
                 raise S3Error("NotImplemented", Header="Transfer-Encoding")
             if self._method == "PUT":
                 raise S3Error("MissingContentLength")
         if self.length is not None and self.length > limit:
             raise _too_large(self.length, limit)
-        declared = read_declared(headers, self._scheme, checksums=self._checksums)
-        signer = self._signer if self._scheme.signed and self._signer is not UNCHECKED_CHUNKS else None
+
+        declared = read_declared(headers, self._scheme, checksums=self._verifies_checksums)
+        checks_signatures = self._scheme.signed and self._signer is not UNCHECKED_CHUNKS
+        signer = self._signer if checks_signatures else None
         self._digests = Digests(declared, required=self._required, signer=signer)
         self._begun = True
         return self._digests
@@ -367,66 +413,78 @@ class RequestBody(VerifiedBody):
                 ArgumentValue=text,
             )
 
-    def _end(self, digests: Digests, decoder: ChunkDecoder | None) -> None:
+    def _verify_end(self, digests: Digests, decoder: ChunkDecoder | None) -> None:
         if decoder is None:
             digests.verify({}, None)
         else:
             digests.verify(decoder.trailers, decoder.trailer_signature)
         self._ended = True
 
-    async def _gather(self, decoder: ChunkDecoder | None) -> tuple[Piece, bool]:
+    async def _receive_piece(self, decoder: ChunkDecoder | None) -> tuple[Piece, bool]:
         """Receive about ``piece`` decoded bytes. Also returns whether more follow."""
         if decoder is not None:
-            return await self._gather_chunks(decoder)
-        data, more = await self._pull()
+            return await self._receive_chunks(decoder)
+        data, more = await self._receive_bytes()
         if not more:
             return Piece(data, []), False
+
         parts = [data]
         size = len(data)
         while more and size < self._piece_size():
-            data, more = await self._pull()
+            data, more = await self._receive_bytes()
             parts.append(data)
             size += len(data)
         return Piece(b"".join(parts), []), more
 
-    async def _gather_chunks(self, decoder: ChunkDecoder) -> tuple[Piece, bool]:
-        while decoder.decode():
-            if self._received:
+    async def _receive_chunks(self, decoder: ChunkDecoder) -> tuple[Piece, bool]:
+        while decoder.decode():  # False if it has stopped early, to keep the event loop responsive
+            if self._has_all_chunks:
                 decoder.finish()
                 return decoder.take(), False
             if decoder.size >= self._piece_size():
                 return decoder.take(), True
-            data, more = await self._pull()
-            self._received = not more
+            data, more = await self._receive_bytes()
+            self._has_all_chunks = not more
             decoder.feed(data)
+
         # There were many small chunks. Let other requests continue, and check the signatures until here.
         await next_turn()
         return decoder.take(), True
 
-    async def _pull(self) -> tuple[bytes, bool]:
+    async def _receive_bytes(self) -> tuple[bytes, bool]:
+        """Receive raw bytes, and count them in the budget. Also returns whether more follow."""
+        # The connection can read a large piece directly into its final memory. That memory is allocated
+        # now, so it counts before the bytes arrive.
         reserved = 0
-        if self.reserve is not None and self._budget is not None and not self._counted:
+        if self.reserve is not None and self._budget is not None and not self._is_document:
             size = self._piece_size()
-            reserved = self.reserve(size if self._scheme is PLAIN else size + size // FRAMING_SHARE)
+            if self._scheme is not PLAIN:
+                size += size // FRAMING_SHARE
+            reserved = self.reserve(size)
             self._budget.pieces += reserved
             self.held += reserved
+
         message = await self._receive()
         if message["type"] != "http.request":
             raise S3Error("IncompleteBody")
         data = message.get("body", b"")
         more = message.get("more_body", False)
-        if self._budget is not None:
-            if self._counted:
-                # Calls to IAM are read before their signature is checked. Unsigned clients cannot block them.
-                if more or self._account is not None or len(data) > SMALL_PIECE:
-                    self._budget.take(len(data), self._account or "")
-                    self.held += len(data)
-            elif more and not reserved:
-                self._budget.pieces += len(data)
+
+        if self._budget is None:
+            return data, more
+        if self._is_document:
+            # A call to IAM is read before its signature is checked. If a small one counted as unsigned,
+            # unsigned clients could block it by using up their part of the budget.
+            is_exempt = not more and self._account is None and len(data) <= SMALL_PIECE
+            if not is_exempt:
+                self._budget.take(len(data), self._account or "")
                 self.held += len(data)
+        elif more and not reserved:
+            self._budget.pieces += len(data)
+            self.held += len(data)
         return data, more
 
-    def _keep(self, size: int) -> None:
+    def _hold_only(self, size: int) -> None:
         """Count only ``size`` bytes of this body in the budget, and release the rest."""
         if self._budget is not None and self.held > size:
             self._budget.pieces -= self.held - size

@@ -1,13 +1,17 @@
-"""Runs the requests of a server: reads of the S3 API without a task for each, and all others with one.
+"""Runs the requests of a server: reads in one shared task, and each other request in its own task.
 
-Most small reads never wait, and a task would be a twentieth of their cost. So one task runs all reads that
-arrived in a round of the event loop, one after the other, each in its own context. If a read has to wait, the
-task stays with it: ``current_task()`` is the same from its start to its end, as ``asyncio.timeout`` and anyio
-require. The reads behind it then get tasks of their own.
+A *read* is a GET, HEAD or OPTIONS of the S3 API without a body. The shared task runs all reads that arrived
+in a *round* (one iteration of the event loop), one after the other, each in its own context. Small replies
+wait in the *outbox* until the end of the round.
 
-All heads of a round are parsed first, then all reads run, and then their replies are sent. This saves a tenth
-of the time, because the code of each step stays in the cache of the processor.
+If a read has to wait, it keeps the task: ``current_task()`` is the same from its start to its end, as
+``asyncio.timeout`` and anyio require. The reads behind it get their own tasks, and the next read that arrives
+starts a new shared task.
 """
+
+# Most small reads never wait, and a task for each would be a twentieth of their cost. Parsing all heads of a
+# round, then running all reads, and then sending all replies saves a tenth of the time, because the code of
+# each step stays in the processor's cache.
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ MAX_HELD = 32
 
 
 class RequestRunner:
-    """One for each server and process."""
+    """Starts the requests of one server in one process."""
 
     def __init__(self) -> None:
         self.tasks: set[asyncio.Task[None]] = set()
@@ -41,64 +45,77 @@ class RequestRunner:
         if not cycle.may_share_task:
             self._start_task(cycle, work, context)
             return
+
         self._reads.append((cycle, work, context))
         if self._shared_task is None:
             self._shared_task = asyncio.create_task(self._run_reads(), name="reads", context=Context())
-        elif (arrival := self._arrival) is not None:
+        elif self._arrival is not None:
+            if not self._arrival.done():
+                self._arrival.set_result(None)
             self._arrival = None
-            if not arrival.done():
-                arrival.set_result(None)
 
     def stop(self) -> None:
         """End the shared task, because no connection is open. The next read starts another one."""
-        if (task := self._shared_task) is not None:
-            self._hand_over()
-            self._keep(task)
+        task = self._shared_task
+        if task is not None:
+            self._give_up_shared_task()
+            self._track(task)
             task.cancel()
 
     def _start_task(self, cycle: RequestCycle, work: Work, context: Context) -> None:
-        self._keep(asyncio.create_task(cycle.run(work), context=context))
+        self._track(asyncio.create_task(cycle.run(work), context=context))
 
-    def _keep(self, task: asyncio.Task[None]) -> None:
+    def _track(self, task: asyncio.Task[None]) -> None:
         self.tasks.add(task)
         task.add_done_callback(self.tasks.discard)
 
     async def _run_reads(self) -> None:
+        """Run rounds until a read has to wait, and then finish only that read."""
         task = cast("asyncio.Task[None]", self._shared_task)
         try:
-            while (rest := self._run_round()) is None:
+            while True:
+                unfinished_read = self._run_round()
+                if unfinished_read is not None:
+                    break
                 if self._reads:
-                    await asyncio.sleep(0)  # pipelined reads: other connections come first
+                    await asyncio.sleep(0)  # these are pipelined reads, and other connections come first
                 else:
                     self._arrival = task.get_loop().create_future()
                     await self._arrival
         finally:
+            # This precedes the wait below, or one slow read would delay all others. After ``stop``, the
+            # shared task may already be a newer one.
             if self._shared_task is task:
-                self._hand_over()
-        self._keep(task)
-        await rest
+                self._give_up_shared_task()
 
-    def _hand_over(self) -> None:
-        """Give up the shared task. The reads that wait for it get their own."""
-        self._shared_task = self._arrival = None
+        self._track(task)
+        await unfinished_read
+
+    def _give_up_shared_task(self) -> None:
+        self._shared_task = None
+        self._arrival = None
         while self._reads:
-            self._start_task(*self._reads.popleft())
+            cycle, work, context = self._reads.popleft()
+            self._start_task(cycle, work, context)
 
     def _run_round(self) -> Awaitable[None] | None:
         """Run the reads that have arrived. If one has to wait, stop and return the rest of it."""
         reads = self._reads
         outbox = self._outbox
         try:
+            # A finished read can queue the next one of its connection, which must wait for the next round.
             for _ in range(len(reads)):
                 cycle, work, context = reads.popleft()
-                cycle.outbox, request = outbox, cycle.run(work)
+                request = cycle.run(work)
+                cycle.outbox = outbox
                 try:
+                    # Run the coroutine as a task would: until it waits, or ends with StopIteration.
                     awaited = context.run(request.send, None)
                 except StopIteration:
                     if len(outbox) >= MAX_HELD:
                         self._send_replies()
                 else:
-                    cycle.outbox = None
+                    cycle.outbox = None  # its reply comes after this round, and would stay in the outbox
                     return _resume(request, context, awaited)
         finally:
             self._send_replies()
@@ -123,7 +140,8 @@ def _resume(
             error = None
         except BaseException as thrown:  # a cancellation, or the exception of a future
             error = thrown
-        # Not in the ``except`` clause, where the request would find the error as the cause of later ones.
+
+        # Inside the ``except`` clause, the error would become the context of the request's later exceptions.
         try:
             awaited = context.run(request.send, None) if error is None else context.run(request.throw, error)
         except StopIteration:

@@ -1,10 +1,11 @@
-"""Creates an Exchange for each HTTP request, lets an API answer it, and sends the Reply.
+"""Creates the Exchange ``x`` that carries an HTTP request, lets an API answer it, and sends the Reply.
 
-If the API raises an S3Error, the reply is its error document. Other exceptions are logged, and the
-client gets InternalError. If a reply fails after its status line was sent, the server closes the
-connection, so that the client does not regard wrong or truncated data as a complete reply.
+If the API raises an S3Error, the reply is its error document. Other exceptions are logged, and the client
+gets InternalError. If a reply fails after its status line was sent, the server closes the connection, so that
+the client does not regard wrong or truncated data as a complete reply.
 
-``app.routing`` decides which API gets a request. Requests for Starlette get no Exchange.
+``app.routing`` decides which API gets a request. Requests for the *other* application (Starlette, with health
+checks and the admin API) get no Exchange. *Observers*, such as the request log, are called after the reply.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ class S3Entry:
         request_id: Callable[[], str] = new_request_id,
         host_id: str | None = None,
     ) -> None:
-        """``other`` gets lifespan events and the requests below ``other_paths``, and ``answer`` all others.
+        """Pass lifespan events and requests below ``other_paths`` to ``other``, and the rest to ``answer``.
 
         The paths count only on a host for which ``is_own_host`` is true. ``find`` can choose another API for
         such a request.
@@ -84,38 +85,42 @@ class S3Entry:
         self._other_paths = tuple(path.encode() for path in other_paths)
         self._is_own_host = is_own_host
         self._find = find
+
         self._observers = observers
         self._observer_calls = [fast_call(observer) for observer in observers]
         self._host_id = host_id or make_host_id()
-        self._exchange = partial(new_exchange, services, self._host_id, request_id)
+        self._new_exchange = partial(new_exchange, services, self._host_id, request_id)
         self._id2_line = f"x-amz-id-2: {self._host_id}\r\n"
         self._proxies = TrustedProxies(server.trusted_proxies, trust_host=server.trust_forwarded_host)
-        self._limit = server.limits.put_bytes
-        self._refused = RefusedAttempts()
+        self._max_body_bytes = server.limits.put_bytes
+        self._refused_attempts = RefusedAttempts()
         self._request_time = Pacer.of(services).request_time
+        """Item 0 is the sum of the seconds of all requests. Background work slows down while it grows."""
         self.budget = BodyBudget(server.limits.xml_bytes)
 
     def close(self) -> None:
         """Write pending log lines and close the observers. Call it after the last request."""
-        self._refused.close()
+        self._refused_attempts.close()
         for observer in self._observers:
-            if close := getattr(observer, "close", None):
+            close = getattr(observer, "close", None)
+            if close:
                 close()
 
     # --- requests: from the server's own HTTP protocol, or from ASGI ----------------------------------
 
     def work(self, raw_path: bytes, query: bytes, headers: Headers, client: str, scheme: str) -> Work | None:
         """A function that answers a request on its connection. ``None`` if ``__call__`` must answer it."""
-        if self._through_asgi or (
-            raw_path.startswith(self._other_paths) and self._own_headers(headers, client) is not None
-        ):
+        if self._through_asgi:
+            return None
+        # On the host of a bucket or a website, these paths are ordinary keys.
+        if raw_path.startswith(self._other_paths) and self._headers_if_own_host(headers, client) is not None:
             return None
         return partial(self._serve_cycle, raw_path, query, headers, client, scheme)
 
     def _serve_cycle(
         self, raw_path: bytes, query: bytes, headers: Headers, client: str, scheme: str, cycle: RequestCycle
     ) -> Awaitable[None]:
-        x = self._exchange(cycle.method, raw_path, query, client, scheme)
+        x = self._new_exchange(cycle.method, raw_path, query, client, scheme)
         x.sender = cycle
         return self._serve(self._answer, x, headers, cycle.receive, cycle)
 
@@ -123,7 +128,7 @@ class S3Entry:
         """A function that sends ``error``, for bytes on a connection that are not a valid request."""
 
         def answer(cycle: RequestCycle) -> Awaitable[None]:
-            x = self._exchange(cycle.method, raw_path, b"", client, scheme)
+            x = self._new_exchange(cycle.method, raw_path, b"", client, scheme)
             return self._write(cycle, x, self._error_reply(error, x))
 
         return answer
@@ -133,34 +138,38 @@ class S3Entry:
         if scope["type"] != "http":
             await self._other(scope, receive, send)
             return
-        client = (scope.get("client") or ("",))[0]
+
+        host_and_port = scope.get("client")
+        client = host_and_port[0] if host_and_port else ""
         path, root = below_root(scope)
-        is_other = path.startswith(self._other_paths)
-        answer = await self._api_of(path, scope["headers"], client) if is_other else self._answer
+        answer: Handler | None = self._answer
+        if path.startswith(self._other_paths):
+            answer = await self._api_of(path, scope["headers"], client)
         if answer is None:
             await self._other(scope, receive, send)
             return
-        x = self._exchange(scope["method"], path, scope["query_string"], client, scope["scheme"], root)
+
+        x = self._new_exchange(scope["method"], path, scope["query_string"], client, scope["scheme"], root)
         x.services = scope.get(SCOPE_SERVICES, x.services)
         await self._serve(answer, x, scope["headers"], receive, AsgiWriter(send))
 
-    def _own_headers(self, pairs: Headers, client: str) -> Mapping[str, str] | None:
-        """The headers of a request to the server's own host; ``None`` for that of a bucket or a website.
-
-        Behind a proxy, the host comes from the original request.
-        """
+    def _headers_if_own_host(self, pairs: Headers, client: str) -> Mapping[str, str] | None:
+        """The decoded headers, or ``None`` if they are invalid or the host names a bucket or a website."""
         try:
             headers = decode_headers(pairs)
-            self._proxies.origin(client, "", headers)
+            self._proxies.origin(client, "", headers)  # behind a proxy, this restores the original host
             return headers if self._is_own_host(headers.get("host", "")) else None
         except S3Error:
             return None  # the S3 API reports the error
 
     async def _api_of(self, raw_path: bytes, pairs: Headers, client: str) -> Handler | None:
         """The API for a request below ``other_paths``; ``None`` if ``other`` gets it."""
-        if (headers := self._own_headers(pairs, client)) is None:
+        headers = self._headers_if_own_host(pairs, client)
+        if headers is None:
             return self._answer
-        return await self._find(raw_path.decode("latin-1"), headers) if self._find else None
+        if self._find is None:
+            return None
+        return await self._find(raw_path.decode("latin-1"), headers)
 
     # --- from the request to the reply ----------------------------------------------------------------
 
@@ -168,39 +177,48 @@ class S3Entry:
         self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter
     ) -> None:
         started = perf_counter()
-        whole = False
         reply = await self._reply_to(answer, x, pairs, receive)
+
+        is_complete = False
         try:
             await self._write(writer, x, reply)
-            whole = True
+            is_complete = True
         finally:
+            # An endless reply waits for events, so its duration is neither load nor latency.
             seconds = 0.0 if reply.endless else perf_counter() - started
             if x.services is self._services:  # replication within the server is not a client
                 self._request_time[0] += seconds + REQUEST_COST
             if self._observer_calls:
-                call_observers(self._observer_calls, x, reply, writer, seconds, whole=whole)
+                call_observers(self._observer_calls, x, reply, writer, seconds, whole=is_complete)
 
     async def _reply_to(self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive) -> Reply:
+        """The reply of the API, or the error document for its exception."""
         try:
-            read_head(x, pairs, receive, self._proxies, self._limit, self.budget)
+            read_head(x, pairs, receive, self._proxies, self._max_body_bytes, self.budget)
         except S3Error as error:
             return self._error_reply(error, x)
-        body: Any = x.body
+
+        body: Any = x.body  # the API may replace ``x.body``, but this one counts in the memory budget
         try:
             return await answer(x)
         except S3Error as error:
-            if error.code == "AccessDenied" and (reply := redirect_to_console(x)) is not None:
-                return reply
+            # A person with a browser gets the console for ``/``, and a page for an expired link.
+            if error.code == "AccessDenied":
+                redirect = redirect_to_console(x)
+                if redirect is not None:
+                    return redirect
             if x.raw_query and is_opened_by_browser(x):
                 from bleepstore.s3.expired_link_page import use_page_if_expired
 
                 use_page_if_expired(x, error)
-            self._refused.note(x, error)
+            self._refused_attempts.note(x, error)
             return self._error_reply(error, x)
         except ClientGone:
             raise
-        except MetadataDamaged as fault:  # outside of an operation: the user, the rules for CORS
-            self._refused.note(x, failure := s3_error(fault, x))
+        except MetadataDamaged as fault:
+            # The damaged row was read outside of an operation, for example a user or the CORS rules.
+            failure = s3_error(fault, x)
+            self._refused_attempts.note(x, failure)
             return self._error_reply(failure, x)
         except Exception:
             log.exception("%s %s failed, request %s", x.method, x.raw_path, x.request_id)
@@ -210,16 +228,22 @@ class S3Entry:
                 body.release()
 
     def _error_reply(self, error: S3Error, x: Exchange) -> Reply:
+        # Record the cause for the operator, because a browser or an SDK often does not show the message.
         x.error = error.code
         if error.status == 403:
             x.refusal = refusal_reason(x, error)
-        elif error.status in (400, 501) and (hasattr(x, "authentication") or evidence_of(x) is None):
-            keep_evidence(x, error.message)  # a browser or an SDK often does not show it
+        elif error.status in (400, 501):
+            # A failed authentication may have recorded its own details, which must stay.
+            is_authenticated = hasattr(x, "authentication")
+            if is_authenticated or evidence_of(x) is None:
+                keep_evidence(x, error.message)
+
         if unknown_domain.may_explain_error(x):
             error.message = f"{error.message.rstrip('.')}. {unknown_domain.ADVICE}"
-        # A request that could not be parsed has no headers.
-        control = x.raw_path.startswith(CONTROL_PATH) and ACCOUNT_ID in getattr(x, "headers", ())
-        return error_reply(error, x.raw_path, x.request_id, self._host_id, control=control)
+
+        # S3 Control has its own error format. A request that could not be parsed has no headers.
+        is_s3_control = x.raw_path.startswith(CONTROL_PATH) and ACCOUNT_ID in getattr(x, "headers", ())
+        return error_reply(error, x.raw_path, x.request_id, self._host_id, control=is_s3_control)
 
     # --- the reply ------------------------------------------------------------------------------------
 
@@ -228,10 +252,12 @@ class S3Entry:
         try:
             lines = self._header_lines(reply, x.request_id)
         except S3Error as error:
+            # Nothing is sent yet, so an error document can still replace the reply.
             if not isinstance(reply.body, bytes):
                 await reply.body.aclose()
             reply = self._error_reply(error, x)
             lines = self._header_lines(reply, x.request_id)
+
         body = reply.body
         try:
             writer.begin(reply.status, lines, _content_length(x.method, reply), close=close)
@@ -245,7 +271,7 @@ class S3Entry:
             raise
         except Exception as error:
             _log_aborted(x, error)
-            raise ReplyBroken from None
+            raise ReplyBroken from None  # this aborts the connection
         finally:
             if not isinstance(body, bytes):
                 await body.aclose()
@@ -256,6 +282,7 @@ class S3Entry:
         # One check for all values is fast. Printable text cannot end a line and so add headers.
         if headers and not "".join(headers.values()).isprintable():
             _check_header_values(headers)
+
         text = f"x-amz-request-id: {request_id}\r\n{self._id2_line}"
         spelling = S3_SPELLING.get
         for name, value in headers.items():
@@ -271,10 +298,11 @@ def _content_length(method: str, reply: Reply) -> int | None:
     """The Content-Length of a reply; ``None`` if it has none."""
     if reply.status in STATUSES_WITHOUT_BODY:
         return None
-    if reply.length is None and isinstance(reply.body, bytes):
-        # The reply to a HEAD has no error document, and so no length.
-        return None if method == "HEAD" and reply.status >= 400 else len(reply.body)
-    return reply.length
+    if reply.length is not None or not isinstance(reply.body, bytes):
+        return reply.length
+    if method == "HEAD" and reply.status >= 400:
+        return None  # the reply to a HEAD has no error document, and so no length
+    return len(reply.body)
 
 
 def _log_aborted(x: Exchange, error: Exception) -> None:
@@ -292,22 +320,24 @@ def _check_header_values(headers: Mapping[str, str]) -> None:
 
 
 async def _send_stream(stream: BodyStream, length: int | None, writer: ReplyWriter) -> None:
-    """Send the pieces. The last one is sent after the stream has ended without an error.
-
-    So a client never gets ``length`` bytes of damaged data.
-    """
-    last = b""
-    sent = turn_start = 0
+    """Send the pieces, but hold back the last one until the stream has ended without an error."""
+    # A stream may notice damage only at its end. A client that already had ``length`` bytes would then take
+    # the damaged data for a complete reply.
+    held_back = b""
+    position = 0
+    turn_start = 0
     async for data in stream:
-        if last:
-            await writer.piece(last)
-            last = b""
-        sent += len(data)
-        if length is not None and sent >= length:
-            last = data
-        else:
-            await writer.piece(data)
-            if sent - turn_start >= BYTES_PER_TURN:
-                turn_start = sent
-                await next_turn()
-    await writer.end(last)
+        if held_back:  # it was not the last piece after all
+            await writer.piece(held_back)
+            held_back = b""
+
+        position += len(data)
+        if length is not None and position >= length:
+            held_back = data
+            continue
+
+        await writer.piece(data)
+        if position - turn_start >= BYTES_PER_TURN:
+            turn_start = position
+            await next_turn()
+    await writer.end(held_back)

@@ -1,19 +1,17 @@
-"""The steps from the address of a request to its reply.
+"""Takes an S3 request, the Exchange ``x``, from its address to its reply.
 
-1. Find bucket and key in the address, and the operation in the table.
+1. Find bucket and key, and the operation's *row* in the table: its route, permission and handler.
 2. Authenticate the request by its headers.
-3. Load the bucket, object or upload that the row of the operation requires.
+3. Load the bucket, object or upload that the row requires.
 4. Authorize the request.
-5. Refresh, only in a served folder: compare the records with the files, and authorize a changed one again.
+5. Refresh, if an ordinary folder is served: update records from their files, and authorize changes again.
 6. Load and authorize the copy source, if there is one.
-7. Call the handler.
+7. Call the handler, inside the wrappers of plugins.
 
-The row of an operation contains its route and its permission. So no handler can forget to authorize, and a
-denied request is answered before its body is read. Errors of the metadata engine and of the storage backend
-become S3Errors here.
-
-A request with Tigris's headers for snapshots has no steps 3 to 6. The feature ``snapshots`` loads and
-authorizes it, and chooses its handler, through :class:`~bleepstore.s3.endpoints.SnapshotApi`.
+So no handler can forget to authorize, and a denied request is answered before its body is read. A request
+without a row gets 405, and a row without a handler 501. Errors of the metadata engine and of the storage
+backend become S3Errors here. A cluster node that may lack writes answers 503 in place of a *doubtful* reply:
+a listing, or an error that says that something is missing, different or denied.
 """
 
 from __future__ import annotations
@@ -78,23 +76,30 @@ class Pipeline:
     ) -> None:
         self._services = services
         self._table = table
-        self._replicated = services.metadata.replicated
-        self._process = self._process_in_cluster if self._replicated else self._process_request
         self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._wrappers = wrappers
+
+        # The variants of the steps are chosen once, so that a request does not pay for modes that are off.
+        self._replicated = services.metadata.replicated
+        self._process = self._process_in_cluster if self._replicated else self._process_request
+
         self._load = load
         self._authorize = authorize
         self._refresh = None
-        if services.objects is not None and services.objects.is_watched:
+        serves_folder = services.objects is not None and services.objects.is_watched
+        if serves_folder:
             from bleepstore.s3.folder_requests import authorize_before_refresh, load_with_new_folder, refresh
 
             self._load = load_with_new_folder
             self._authorize = authorize_before_refresh
             self._refresh = refresh
+
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
-        if intercept := RehearsalHooks.of(services).intercept:
+        intercept = RehearsalHooks.of(services).intercept
+        if intercept:  # a server for tests sees each request before its authorization, to inject faults
             self._run = lambda x, _: intercept(x, self._run_intercepted)
+
         self._handlers = {
             row.name: wrapped(_handler_of(row), wrappers) for row in table.rows if row.handler is not None
         }
@@ -108,8 +113,10 @@ class Pipeline:
         address = self._addressing.resolve(x.host, x.raw_path)
         x.bucket_name = address.bucket
         x.key = address.key
+
         if x.method == "OPTIONS":
-            return await preflight(x)
+            return await preflight(x)  # a CORS preflight has no signature and no row
+
         if "origin" not in x.headers:
             reply = await process(x)
             if self._has_default_cors or (x.bucket is not None and CORS_DOCUMENT in x.bucket.documents):
@@ -117,6 +124,8 @@ class Pipeline:
                 # when a script requests the same URL.
                 reply.headers["vary"] = VARY
             return reply
+
+        # Errors also get these headers, or a browser would hide them from the script.
         cors_headers = await origin_headers(x)
         try:
             reply = await process(x)
@@ -130,6 +139,7 @@ class Pipeline:
         """The reply of a node that may have lost contact with the rest of the cluster."""
         if not self._services.metadata.is_cut_off:
             return await self._process_unless_doubtful(x)
+
         # A load balancer for TCP, such as a Service of Kubernetes, keeps the open connections of a node
         # that is not ready. Their clients get another node only if this one closes them.
         try:
@@ -142,13 +152,14 @@ class Pipeline:
 
     async def _process_unless_doubtful(self, x: Exchange) -> Reply:
         """The reply, or a 503 if it may be wrong because this node lacks writes."""
+        # The other nodes stop waiting for this one when its lease ends, long before it counts as cut off. A
+        # write then catches up first, because a client gives up a whole upload after one wrong 404.
         metadata = self._services.metadata
-        is_stale_write = (
-            x.method not in ("GET", "HEAD")
-            and not metadata.has_lease
-            and not self._is_query(x)
-            and not await catch_up(metadata)
-        )
+        is_stale_write = False
+        if x.method not in ("GET", "HEAD") and not metadata.has_lease and not self._is_query(x):
+            has_caught_up = await catch_up(metadata)
+            is_stale_write = not has_caught_up
+
         try:
             reply = await self._process_request(x)
         except S3Error as error:
@@ -161,42 +172,64 @@ class Pipeline:
 
     def _is_query(self, x: Exchange) -> bool:
         """Whether a request only reads its object, as SelectObjectContent does with a POST."""
-        operation = None if x.key is None else self._table.find(x.method, _OBJECT, x.query, x.headers)
+        if x.key is None:
+            return False
+        operation = self._table.find(x.method, _OBJECT, x.query, x.headers)
         return operation is not None and operation.queries_object
 
     async def _process_request(self, x: Exchange) -> Reply:
-        scope = _OBJECT if x.key is not None else _BUCKET if x.bucket_name is not None else _SERVICE
+        """Find the operation, authenticate the request, and run the operation."""
+        if x.key is not None:
+            scope = _OBJECT
+        elif x.bucket_name is not None:
+            scope = _BUCKET
+        else:
+            scope = _SERVICE
+
+        # A presigned URL can have headers in its query, and they can select the operation.
         headers = x.headers
         if x.query and not x.query.keys() <= NO_HEADER_PARAMETERS:
             headers = with_query_headers(x)
         operation = self._table.find(x.method, scope, x.query, headers)
         if operation is None:
+            # The two calls raise a more helpful error if they recognize what the client has tried.
             refuse_foreign_method(x)
             if scope is _SERVICE and x.method == "GET":
                 refuse_listing_without_bucket(x)
             raise self._method_not_allowed(x, scope)
         x.operation = operation
+
         if x.services.dialect is not None:
+            # A *dialect* gives the store the rules of another server, which may spell keys differently.
+            # This precedes the authorization, or another spelling of a key could evade a policy.
             use_stored_key(x)
+
         if self._replicated and self._is_strong(headers):
             # This precedes the authentication, because another node may have deleted the access key.
             try:
                 await self._services.metadata.current()
             except FAULTS as fault:
                 raise s3_error(fault, x) from fault
-        x.authentication = authentication = await authenticate(x)
+
+        authentication = await authenticate(x)
+        x.authentication = authentication
         x.body.authenticated(authentication)
         if authentication.plus_is_space:
             read_plus_as_space(x, self._addressing)
         if scope is _SERVICE and operation.name == "ListBuckets":
             # This precedes the authorization, whose refusal would name the wrong permission.
             refuse_listing_without_bucket(x)
-        moved = authentication.query_headers
-        x.headers = {**headers, **moved} if moved else headers
+
+        # Headers and query change only now, because the signature covers them as they were sent.
+        query_headers = authentication.query_headers
+        x.headers = {**headers, **query_headers} if query_headers else headers
         if x.services.dialect is not None:
             drop_ignored_arguments(x)
+
         try:
             if operation.loads is _LOAD_DATA or operation.source is not None:
+                # Register as a reader before the record is loaded. Otherwise a concurrent delete could
+                # remove the object's data before the handler opens them.
                 with self._services.metadata.reading():
                     return await self._run(x, operation)
             return await self._run(x, operation)
@@ -224,28 +257,41 @@ class Pipeline:
         return S3Error("MethodNotAllowed", Method=x.method, ResourceType=kind, headers=headers)
 
     async def _run_operation(self, x: Exchange, operation: Operation) -> Reply:
-        is_foreign = may_be_foreign(x)  # it has a header or parameter of another server, or of a later S3
-        if is_foreign and (handler := await snapshot_handler(x, has_wrappers=bool(self._wrappers))):
-            return await wrapped(handler, self._wrappers)(x)
+        """Load the records, authorize the request, and call the handler."""
+        # A *foreign* request has a header or parameter of another server, or of a later S3. It gets a 501 if
+        # ignoring that name would change its meaning.
+        is_foreign = may_be_foreign(x)
+        if is_foreign:
+            # A request with Tigris's headers for snapshots skips steps 3 to 6. The feature ``snapshots``
+            # loads and authorizes it, and chooses its handler (see ``endpoints.SnapshotApi``).
+            handler = await snapshot_handler(x, has_wrappers=bool(self._wrappers))
+            if handler is not None:
+                return await wrapped(handler, self._wrappers)(x)
+
         await self._load(x)
         if "+" in x.raw_path:
             await try_key_with_spaces(x, self._addressing)
+
         try:
             await self._authorize(x)
-            if self._refresh is not None and await self._refresh(x):
-                await load(x)
-                await authorize(x)
+            if self._refresh is not None:
+                must_authorize_again = await self._refresh(x)
+                if must_authorize_again:
+                    await load(x)
+                    await authorize(x)
             if operation.source is not None:
                 await load_source(x)
         except S3Error as error:
-            refuse_foreign_lookup(x, error)
+            refuse_foreign_lookup(x, error)  # a 501 replaces a 404 if the other server might find the key
             raise
+
         handler = self._handlers.get(operation.name)
         if handler is None:
             raise not_implemented(operation)
         if is_foreign:
             handler = wrapped(partial(answer_foreign, _handler_of(operation)), self._wrappers)
         reply = await handler(x)
+
         if x.bucket is not None and REQUESTER_PAYS in x.bucket.documents and not is_owner(x, x.bucket):
             reply.headers["x-amz-request-charged"] = "requester"
         if not isinstance(reply, Reply):
@@ -256,26 +302,29 @@ class Pipeline:
 def wrapped(handler: Handler, wrappers: Sequence[ExchangeWrapper]) -> Handler:
     """A handler inside the wrappers of plugins. The first wrapper is the outermost."""
     for wrapper in reversed(wrappers):
-        handler = partial(_call, wrapper, handler)
+        handler = partial(_call_wrapper, wrapper, handler)
     return handler
 
 
-async def _call(wrapper: ExchangeWrapper, handler: Handler, x: Exchange) -> Reply:
+async def _call_wrapper(wrapper: ExchangeWrapper, handler: Handler, x: Exchange) -> Reply:
     return await wrapper(x, handler)
 
 
 def _handler_of(row: Operation) -> Handler:
     assert row.handler is not None
-    return partial(_query, row.handler) if row.queries_object else row.handler
+    return partial(_answer_query, row.handler) if row.queries_object else row.handler
 
 
-async def _query(handler: Handler, x: Exchange) -> Reply:
+async def _answer_query(handler: Handler, x: Exchange) -> Reply:
     """Call the handler of an operation with ``queries_object``."""
     x.document = await read_body(x, long=True)
-    # A query reads its object many times, and cannot start again with another one. So it checks first.
+
+    # A query reads its object many times, and cannot start again with another one. So it checks first whether
+    # another program has changed the object in the cloud or folder.
     objects = x.services.objects
     if await objects.is_stale(x.loaded_object):
         await objects.renew(x.loaded_bucket, x.loaded_object)
         await authorize_again(x)
+
     x.customer_key = key_of_read(x, x.loaded_object)
     return await handler(x)

@@ -1,9 +1,12 @@
 """Finds the operation of a request.
 
-Each operation has a row with its name, method, scope, query names, permission and handler. So route and
-permission cannot drift apart. The most specific row that matches a request is used; the order of the rows
-does not matter. If two rows match the same requests, the server does not start. A row without a handler
-answers 501, so that a request for an unimplemented sub-resource never lists or deletes the bucket or object.
+Each operation has a *row* with its name, method, *scope* (service, bucket or object), query names, permission
+and handler. So route and permission cannot drift apart. The most specific row that matches a request is used;
+the order of the rows does not matter. If two rows match the same requests, the server does not start.
+
+A *sub-resource* is a query name that selects a part of a bucket or object, such as ``?acl``. An unimplemented
+one has a row without a handler, which answers 501, so that its requests never list or delete the bucket or
+object.
 """
 
 from __future__ import annotations
@@ -38,7 +41,8 @@ class LazyHandler:
         self._handler: Handler | None = None
 
     def __call__(self, x: Exchange) -> Awaitable[Reply]:
-        return (self._handler or self.load())(x)
+        handler = self._handler or self.load()
+        return handler(x)
 
     def load(self) -> Handler:
         handler: Handler = attrgetter(self._function)(import_at_first_use(self.module))
@@ -64,22 +68,24 @@ def row(
     ``data``: the handler needs the inline bytes of the object. ``copies``: the request has a copy source,
     which the client must be allowed to read. A ``handler`` can be the name of a :class:`LazyHandler`.
     """
+    # ``right`` is the grant in an ACL that allows the operation. It decides whose ACL must be loaded.
     if right is SIGNED:
-        on = SERVICE
+        resource = SERVICE
         loads = Load.NOTHING
     elif scope is OBJECT and right is not WRITE:  # the bucket's ACL grants WRITE
-        on = OBJECT
+        resource = OBJECT
         loads = Load.OBJECT_DATA if data else Load.OBJECT
     else:
-        on = BUCKET
+        resource = BUCKET
         loads = Load.UPLOAD if "uploadId" in query else Load.BUCKET
+
     return Operation(
         name=name,
         method=method,
         scope=scope,
         query=query,
         headers=("x-amz-copy-source",) if copies else (),
-        permission=Permission(action=f"s3:{action or _iam_action(name)}", right=right, on=on),
+        permission=Permission(action=f"s3:{action or _iam_action(name)}", right=right, on=resource),
         source=Permission(action="s3:GetObject", right=READ, on=OBJECT) if copies else None,
         per_key=per_key,
         loads=loads,
@@ -100,14 +106,17 @@ _IAM_NOUNS = {
 
 def _iam_action(name: str) -> str:
     """The IAM action of an operation. A configuration has one to read it, and one to change or delete it."""
-    for verb, action in (("Get", "Get"), ("List", "Get"), ("Put", "Put"), ("Delete", "Put")):
-        if name.startswith(verb):
-            noun = name.removeprefix(verb)
-            noun = noun.removesuffix("s") if noun.endswith("Configurations") else noun
-            if noun in _IAM_NOUNS:
-                return action + _IAM_NOUNS[noun]
-            if noun.startswith("Bucket") and noun.endswith("Configuration"):
-                return action + noun.removeprefix("Bucket")
+    for verb, iam_verb in (("Get", "Get"), ("List", "Get"), ("Put", "Put"), ("Delete", "Put")):
+        if not name.startswith(verb):
+            continue
+        noun = name.removeprefix(verb)
+        if noun.endswith("Configurations"):
+            noun = noun.removesuffix("s")
+
+        if noun in _IAM_NOUNS:
+            return iam_verb + _IAM_NOUNS[noun]
+        if noun.startswith("Bucket") and noun.endswith("Configuration"):
+            return iam_verb + noun.removeprefix("Bucket")
     return name
 
 
@@ -123,37 +132,39 @@ class OperationTable:
     """The compiled rows."""
 
     _has_built_in_get_part = True
-    """An earlier plugin can have its own operation with this name."""
+    """False if a plugin that is older than the built-in GetPart has its own operation with this name."""
 
     def __init__(self, rows: Iterable[Operation]) -> None:
-        """Raises :class:`RouteConflict`, also if two rows have the same name.
-
-        A row with a handler replaces a row of the same name without one, so that a plugin can implement an
-        operation that the core answers with 501.
-        """
+        """Index the rows. Raises :class:`RouteConflict` if two have the same name or the same requests."""
         rows = tuple(rows)
-        taken = {name for row in rows if row.handler is not None for name in (row.name, *row.aliases)}
+
+        # A row with a handler replaces a row of the same name without one, so that a plugin can implement an
+        # operation that the core answers with 501.
+        implemented = {name for row in rows if row.handler is not None for name in (row.name, *row.aliases)}
         self.rows = tuple(
-            row for row in rows if row.handler is not None or taken.isdisjoint((row.name, *row.aliases))
+            row for row in rows if row.handler is not None or implemented.isdisjoint((row.name, *row.aliases))
         )
+        _check_unique_names(self.rows)
+
         self._routes: dict[tuple[str, Scope], list[_Route]] = {}
-        names: set[str] = set()
         for row in self.rows:
-            for name in (row.name, *row.aliases):
-                if name in names:
-                    raise RouteConflict(f"the operation {name} is registered twice")
-                names.add(name)
             self._routes.setdefault((row.method, row.scope), []).append(_Route(row))
         for routes in self._routes.values():
-            routes.sort(key=lambda route: (-route.weight, route.row.name))
+            # ``find`` takes the first match, so the most specific route must come first.
+            routes.sort(key=lambda route: (-route.specificity, route.row.name))
             _check_conflicts(routes)
+
         # Most requests have no query that rows name, and are compared only with the rows without one.
         self._plain_routes = {
-            at: [route for route in routes if not route.query] for at, routes in self._routes.items()
+            method_and_scope: [route for route in routes if not route.query]
+            for method_and_scope, routes in self._routes.items()
         }
-        # Replaced rows count here, because a plugin can have their names with other requests.
+
+        # Replaced rows count here, because a plugin's row of the same name may match different requests.
         self.names = frozenset(item.partition("=")[0] for row in rows for item in row.query)
+        """The query names of all rows."""
         self.subresources = frozenset(row.query[0] for row in rows if row.query and "=" not in row.query[0])
+        """The first query name of each row, unless the row requires a value for it."""
         for routes in self._routes.values():
             for route in routes:
                 route.has_subresource = not self.subresources.isdisjoint(name for name, _ in route.query)
@@ -171,26 +182,30 @@ class OperationTable:
                 if not route.headers or route.matches(query, headers):
                     return route.row
             return None
-        any_row = self.subresources.isdisjoint(query)
+
+        names_subresource = not self.subresources.isdisjoint(query)
         row = None
         for route in self._routes.get((method, scope), ()):
-            if (any_row or route.has_subresource) and route.matches(query, headers):
+            if names_subresource and not route.has_subresource:
+                continue
+            if route.matches(query, headers):
                 row = route.row
                 break
-        if (
-            query.get("part")
-            and "uploadId" not in query
-            and (row is None or (row.name == "GetPart" and self._has_built_in_get_part))
-        ):
-            # Links such as video.mp4?part=2 are older than GetPart, whose sub-resource has no value.
-            return self.find(method, scope, {name: query[name] for name in query if name != "part"}, headers)
+
+        # Links such as video.mp4?part=2 are older than GetPart, whose sub-resource ``part`` has no value.
+        # They must keep working, so the parameter is ignored unless another operation has matched.
+        if query.get("part") and "uploadId" not in query:
+            is_get_part = row is not None and row.name == "GetPart" and self._has_built_in_get_part
+            if row is None or is_get_part:
+                without_part = {name: value for name, value in query.items() if name != "part"}
+                return self.find(method, scope, without_part, headers)
         return row
 
 
 class _Route:
     """What a request must contain to match a row."""
 
-    __slots__ = ("has_subresource", "headers", "query", "row", "weight")
+    __slots__ = ("has_subresource", "headers", "query", "row", "specificity")
 
     def __init__(self, row: Operation) -> None:
         self.row = row
@@ -201,18 +216,31 @@ class _Route:
         )
         self.has_subresource = False
         """Whether its query names a sub-resource of any row. Set after all rows are known."""
+
         # A name with a value is more specific than a name, and a query name is more specific than a header.
-        self.weight = sum(100 + (value is not None) for _, value in self.query) + len(self.headers)
+        required_values = [value for _, value in self.query if value is not None]
+        self.specificity = 100 * len(self.query) + len(required_values) + len(self.headers)
 
     def matches(self, query: Mapping[str, str], headers: Mapping[str, str]) -> bool:
         for name, value in self.query:
-            if name not in query or (value is not None and query[name] != value):
+            if name not in query:
+                return False
+            if value is not None and query[name] != value:
                 return False
         return not self.headers or all(name in headers for name in self.headers)
 
     @property
     def key(self) -> tuple[frozenset[_QueryItem], frozenset[str]]:
         return frozenset(self.query), frozenset(self.headers)
+
+
+def _check_unique_names(rows: Iterable[Operation]) -> None:
+    names: set[str] = set()
+    for row in rows:
+        for name in (row.name, *row.aliases):
+            if name in names:
+                raise RouteConflict(f"the operation {name} is registered twice")
+            names.add(name)
 
 
 def _check_conflicts(routes: list[_Route]) -> None:

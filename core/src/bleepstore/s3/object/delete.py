@@ -1,13 +1,20 @@
 """DeleteObject and DeleteObjects.
 
+With a version id, that version is deleted permanently. Without one, the object is deleted, or in a bucket
+with versioning hidden by a new *delete marker*. Each deletion is a command to the object store, which refuses
+it if a condition fails or object lock protects the version. The reply is sent after the commands were
+applied.
+
+The pipeline has authorized a DeleteObject. DeleteObjects has an *entry* for each key in its body, and each
+entry is authorized here. An anonymous request that could not delete any key is denied before its body is
+read.
+
+DeleteObjects is not atomic: a refused entry is reported in a 200, and the others are deleted. But if metadata
+or storage are unavailable, the whole request gets a 503, even if some keys are already deleted. SDKs retry a
+503, but not single keys that a 200 reports as failed.
+
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html and
 https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObjects.html
-
-DeleteObjects applies one command for each key. The commands of a group are queued together, so that they
-share a sync of the disk. Between two groups, and while policies are evaluated, the server answers other
-requests. An anonymous request that could not delete any key is denied before its body is read. If metadata or
-storage are unavailable, the whole request gets a 503, because SDKs retry it. They do not retry single keys
-that a 200 reports as failed.
 """
 
 from __future__ import annotations
@@ -58,7 +65,7 @@ DELETION_ID = "x-bleepstore-deletion-id"
 
 
 async def delete_object(x: Exchange) -> Reply:
-    """The status is 204 even if the object does not exist."""
+    """Delete one object or version. The status is 204 even if the object does not exist."""
     assert x.key is not None
     for name in UNSUPPORTED_CONDITIONS:
         if name in x.headers:
@@ -67,66 +74,90 @@ async def delete_object(x: Exchange) -> Reply:
     condition = write_condition(x.headers)
     if condition.if_none_match:
         raise S3Error("NotImplemented", Header="If-None-Match")
-    wants_bypass(x)
+    wants_bypass(x)  # only to refuse x-amz-bypass-governance-retention in a bucket without object lock
     version = version_id(x)
+
+    # Replication sends a DeleteObject to copy a delete marker from another bucket.
     replica, _ = await requested_replica(x, REPLICATE_DELETE)
     if replica is not None and (version is not None or condition.if_match is not None):
         raise S3Error(
             "InvalidRequest", "The replica of a delete marker can have no versionId and no condition."
         )
+
     deleted = await _delete(x, x.key, version, condition, replica)
-    headers = {DELETE_MARKER: "true"} if deleted.marker else {}
-    version = version or deleted.version
-    if version is not None:
-        headers[VERSION_ID] = version
+
+    headers = {}
+    if deleted.marker:
+        headers[DELETE_MARKER] = "true"
+    reported_version = version or deleted.version
+    if reported_version is not None:
+        headers[VERSION_ID] = reported_version
     return Reply(status=204, headers=headers)
 
 
 async def delete_objects(x: Exchange) -> Reply:
-    """The reply has a result for each key, or with ``Quiet`` only the failures."""
+    """Delete the listed keys. The reply has a result for each, or with ``Quiet`` only the failures."""
     if x.identity.anonymous:  # an account gets a result for each key, as on AWS
         await authorize_some_key(x)
     reject_mfa(x.headers)
-    wants_bypass(x)
-    # If a misspelled condition or version were ignored, the wrong object would be deleted.
+    wants_bypass(x)  # only to refuse the header, as in delete_object
+
+    # No unknown element is skipped: if a misspelled condition or version were ignored, the wrong object would
+    # be deleted.
     request = await read_document(x, Delete, digest=True, long=True, skipped=())
-    _deletion_id(x)
-    if not 1 <= len(request.objects) <= MAX_KEYS:
+    _deletion_id(x)  # an invalid header fails the request, and not each entry
+    entries = request.objects
+    if not 1 <= len(entries) <= MAX_KEYS:
         raise S3Error("MalformedXML")
+
     results: list[DeletedObject | Error] = []
-    for at in range(0, len(request.objects), GROUP_SIZE):
-        if len(request.objects) > GROUP_SIZE:
-            await next_turn()
-        results += await _delete_group(x, request.objects[at : at + GROUP_SIZE])
-    x.deletions = [(one.key or "", one.version_id, getattr(one, "code", None) or "") for one in results]
-    return document(
-        DeleteResult(
-            deleted=()
-            if request.quiet
-            else tuple(result for result in results if isinstance(result, DeletedObject)),
-            errors=tuple(result for result in results if isinstance(result, Error)),
-        )
-    )
+    for start in range(0, len(entries), GROUP_SIZE):
+        if len(entries) > GROUP_SIZE:
+            await next_turn()  # let other requests run between the groups
+        results += await _delete_group(x, entries[start : start + GROUP_SIZE])
+
+    x.deletions = [_log_fields(result) for result in results]
+    errors = tuple(result for result in results if isinstance(result, Error))
+    if request.quiet:
+        return document(DeleteResult(deleted=(), errors=errors))
+    deleted = tuple(result for result in results if isinstance(result, DeletedObject))
+    return document(DeleteResult(deleted=deleted, errors=errors))
+
+
+def _log_fields(result: DeletedObject | Error) -> tuple[str, str | None, str]:
+    """The key, version id and error code of an entry, for logs and traces."""
+    code = result.code if isinstance(result, Error) else None
+    return result.key or "", result.version_id, code or ""
 
 
 async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> list[DeletedObject | Error]:
-    if (dialect := x.services.dialect) is not None:
+    """Authorize all entries, and then delete the permitted ones. The results are in the same order."""
+    # A *dialect* gives the store the rules of another server, which may spell keys differently. This precedes
+    # the authorization, so that policies judge the key that is really deleted.
+    dialect = x.services.dialect
+    if dialect is not None:
         for entry in entries:
             entry.key = dialect.stored_key(entry.key or "")
             if entry.version_id == "" and follows_minio(x):
                 entry.version_id = None
-    refusals: list[Error | None] = []
+
+    refusals: list[Error | None] = []  # ``None`` for a permitted entry
     async for entry in in_turns(entries):  # a long policy may need milliseconds for one key
-        refusals.append(await _attempt(x, entry, _authorize(x, entry)))
+        refusals.append(await _result_or_error(x, entry, _authorize_entry(x, entry)))
+
+    # The commands are queued together, so that they share a sync of the disk. All of them finish before an
+    # exception is raised, so that none is still running after the reply.
     deletions = (
-        _attempt(x, entry, _delete_entry(x, entry))
+        _result_or_error(x, entry, _delete_entry(x, entry))
         for entry, refusal in zip(entries, refusals, strict=True)
         if refusal is None
     )
     outcomes = iter(await asyncio.gather(*deletions, return_exceptions=True))
+
     results: list[DeletedObject | Error] = []
     for refusal in refusals:
         outcome = next(outcomes) if refusal is None else refusal
+        # NotMounted is raised as it is, because it has its own message for the client.
         if isinstance(outcome, OUTAGES) and not isinstance(outcome, NotMounted):
             log.warning("%s is answered 503, request %s: %s", x.operation.name, x.request_id, outcome)
             raise S3Error("ServiceUnavailable")
@@ -136,7 +167,7 @@ async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> lis
     return results
 
 
-async def _attempt(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> T | Error:
+async def _result_or_error(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> T | Error:
     """The result of ``work`` for a key, or the error for the reply.
 
     Raises :data:`OUTAGES`, ReadOnly and the AccessRefused of a cloud, which affect all keys.
@@ -144,19 +175,20 @@ async def _attempt(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> 
     try:
         return await work
     except S3Error as error:
-        return _failed(entry, error)
-    except MetadataDamaged as fault:
-        return _failed(entry, s3_error(fault, x))
+        return _entry_error(entry, error)
+    except MetadataDamaged as fault:  # before OUTAGES, which include it: a damaged row affects only its key
+        return _entry_error(entry, s3_error(fault, x))
     except (*OUTAGES, ReadOnly):
         raise
     except FAULTS as fault:
+        # In a served folder (``is_watched``), each file can have different permissions.
         if isinstance(fault, AccessRefused) and not x.services.objects.is_watched:
             raise
-        return _failed(entry, s3_error(fault, x))
+        return _entry_error(entry, s3_error(fault, x))
 
 
-async def _authorize(x: Exchange, entry: ObjectIdentifier) -> None:
-    """Raises S3Error for an invalid key, and for a key that the client may not delete."""
+async def _authorize_entry(x: Exchange, entry: ObjectIdentifier) -> None:
+    """Check that the entry is valid, and that the client may delete it. Raises S3Error."""
     key = entry.key or ""
     version = entry.version_id
     if not key:
@@ -168,21 +200,23 @@ async def _authorize(x: Exchange, entry: ObjectIdentifier) -> None:
 
 
 async def _delete_entry(x: Exchange, entry: ObjectIdentifier) -> DeletedObject:
-    """``version_id`` is the requested version. For a new delete marker only the other two fields are set."""
+    """Delete an authorized entry, and return its element of the reply."""
     try:
         condition, match = await _entry_conditions(x, entry)
         deleted = await _delete(x, entry.key or "", entry.version_id, condition, match=match)
     except Refused as refused:
         # An absent key counts as deleted, so that a retry succeeds. With only an ETag, AWS reports an error.
-        if refused.reason is not Reason.NO_SUCH_KEY or not _has_size_or_date(entry):
+        counts_as_deleted = refused.reason is Reason.NO_SUCH_KEY and _has_size_or_date(entry)
+        if not counts_as_deleted:
             raise
         deleted = Deleted(was_there=False)
-    return DeletedObject(
-        key=entry.key or "",
-        version_id=entry.version_id,
-        delete_marker=True if deleted.marker else None,
-        delete_marker_version_id=deleted.version if deleted.marker else None,
-    )
+
+    # ``version_id`` repeats the request. The id of a new delete marker has its own field.
+    result = DeletedObject(key=entry.key or "", version_id=entry.version_id)
+    if deleted.marker:
+        result.delete_marker = True
+        result.delete_marker_version_id = deleted.version
+    return result
 
 
 async def _delete(
@@ -193,15 +227,17 @@ async def _delete(
     replica: Replica | None = None,
     match: Mapping[str, int] | None = None,
 ) -> Deleted:
+    """Apply one deletion. ``match`` has values, such as the size, that the deleted version must have."""
     services = x.services
     command = DeleteObject(
-        id=services.change_id() + _deletion_id(x),  # a version id ends as the id of its command
+        id=services.change_id() + _deletion_id(x),  # a marker's version id gets the end of this id
         at=services.clock(),
         bucket=x.loaded_bucket.id,
         key=key,
         version=version,
         condition=condition,
         match=match or {},
+        # A retention in mode GOVERNANCE is bypassed if the client asks for that and has the permission.
         bypass=version is not None and await bypasses(x, key, version),
         origin=event_origin(x),
         replica=replica,
@@ -210,7 +246,10 @@ async def _delete(
 
 
 def _deletion_id(x: Exchange) -> str:
-    """Empty if the request has none, or cannot add a marker. Raises S3Error InvalidArgument."""
+    """The header DELETION_ID, or ``""`` if it is absent or the bucket has no versioning.
+
+    Raises S3Error InvalidArgument.
+    """
     digits = x.headers.get(DELETION_ID)
     if digits is None:
         return ""
@@ -219,7 +258,7 @@ def _deletion_id(x: Exchange) -> str:
     return digits if VERSIONING in x.loaded_bucket.documents else ""
 
 
-def _failed(entry: ObjectIdentifier, error: S3Error) -> Error:
+def _entry_error(entry: ObjectIdentifier, error: S3Error) -> Error:
     return Error(key=entry.key, version_id=entry.version_id, code=error.code, message=error.message)
 
 
@@ -243,7 +282,7 @@ async def _entry_conditions(x: Exchange, entry: ObjectIdentifier) -> tuple[Condi
             raise S3Error("InvalidArgument", f"Size must be between 0 and {MAX_SIZE}.")
         match["size"] = entry.size
     if entry.last_modified_time is not None:
-        match["modified"] = _seconds(entry.last_modified_time)
+        match["modified"] = _parse_seconds(entry.last_modified_time)
     if entry.e_tag is None:
         return Condition(), match
 
@@ -257,7 +296,7 @@ async def _entry_conditions(x: Exchange, entry: ObjectIdentifier) -> tuple[Condi
     return Condition(if_match=tags), match
 
 
-def _seconds(date: str) -> int:
+def _parse_seconds(date: str) -> int:
     milliseconds = parse_http_date(date)
     if milliseconds is None:
         milliseconds = parse_iso_time(date)
@@ -268,7 +307,10 @@ def _seconds(date: str) -> int:
 
 
 async def _seq_of_version(x: Exchange, entry: ObjectIdentifier, tags: tuple[str, ...]) -> int:
-    """Raises Refused if the entry's version does not exist, or has none of these ETags."""
+    """The sequence number of the entry's version.
+
+    Raises Refused if the version does not exist, or has none of these ETags.
+    """
     metadata = x.services.metadata
     bucket = x.loaded_bucket
     key = entry.key or ""

@@ -1,7 +1,14 @@
-"""GetObject and HeadObject.
+"""GetObject and HeadObject: return an object, a range of it, or one of its parts.
+
+The pipeline has authorized the request, and has loaded the object's *record* (its metadata) into
+``x.object``. The record is enough for the headers, the conditions (304, 412) and the range (206, 416). The
+data are opened last, and never for a HEAD.
+
+The record can be outdated: another request has replaced the object, or another program has changed it in the
+cloud or folder that the server presents. A GET then loads the new record, is authorized again, and starts
+over. If the object keeps changing, the client gets a 503.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html
-One read of the metadata is enough for the headers, the conditions and the range. Then the data are sent.
 """
 
 from __future__ import annotations
@@ -51,7 +58,7 @@ class _Selection(NamedTuple):
     """The requested part of an object."""
 
     span: Span
-    partial: bool
+    is_partial: bool
     """Whether the reply is a 206."""
     checksum: Checksum | None
     """The checksum that belongs to the span."""
@@ -61,9 +68,10 @@ class _Selection(NamedTuple):
 
 async def get_object(x: Exchange) -> Reply:
     """Answer GetObject or HeadObject, whose reply is the same without a body."""
+    # Opening the data reveals an outdated record. A 304, 412 or 416 opens nothing, so it needs its own check.
     try:
         reply = await get_loaded(x)
-    except CHANGED:
+    except CHANGED:  # the stored bytes no longer belong to the record
         return await _get_again(x)
     except S3Error as error:
         if error.status in DECIDED_BY_ROW and await _is_stale(x):
@@ -75,11 +83,10 @@ async def get_object(x: Exchange) -> Reply:
 
 
 async def _is_stale(x: Exchange) -> bool:
-    """Whether a GetObject used outdated metadata of an object that was changed upstream.
-
-    HeadObject does not check this: its reply is the metadata.
-    """
-    return x.method != "HEAD" and x.object is not None and await x.services.objects.is_stale(x.object)
+    """Whether another program has changed the object of a GET since its record was written."""
+    if x.method == "HEAD" or x.object is None:
+        return False  # a HEAD is always answered from the record
+    return await x.services.objects.is_stale(x.object)
 
 
 async def get_loaded(x: Exchange) -> Reply:
@@ -88,35 +95,46 @@ async def get_loaded(x: Exchange) -> Reply:
     Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest.
     """
     record = x.loaded_object
-    sent = x.headers
+    request_headers = x.headers
+    # This comes first: without the key of an SSE-C object, a client must not get its headers, even in a 304.
     customer_key = key_of_read(x, record)
+
     headers = _stored_headers(x, record)
+    # The documents of a bucket are its configurations, such as versioning. Most reads skip this call.
     if x.loaded_bucket.documents or record.properties.tags is not None or "versionId" in x.query:
         headers |= await _feature_headers(x, record)
     if x.query and not OVERRIDES.keys().isdisjoint(x.query):
         headers |= _overrides(x)
-    verdict = decide(sent, record.etag, record.modified)
-    if verdict is not None:
-        if not verdict.not_modified:
-            raise S3Error("PreconditionFailed", Condition=verdict.value)
+
+    # Conditions have precedence over the range (RFC 9110 section 13.2.2).
+    failed_condition = decide(request_headers, record.etag, record.modified)
+    if failed_condition is not None:
+        if not failed_condition.not_modified:
+            raise S3Error("PreconditionFailed", Condition=failed_condition.value)
         without_content = {name: value for name, value in headers.items() if not name.startswith("content-")}
         return Reply(status=304, headers=without_content)
+
     status = 200
     start = 0
     length = record.size
     checksum = record.properties.attributes.checksum
-    if "range" in sent or "partNumber" in x.query:
-        span, partial, checksum, parts = await _select(x, record)
+    if "range" in request_headers or "partNumber" in x.query:
+        span, is_partial, checksum, parts = await _select(x, record)
         start = span.start
         length = span.length
-        if partial:
+        if is_partial:
             status = 206
             headers["content-range"] = span.content_range(record.size)
         if parts:
             headers["x-amz-mp-parts-count"] = str(parts)
-    if "x-amz-checksum-mode" in sent and sent["x-amz-checksum-mode"].upper() == "ENABLED":
+
+    mode_header = "x-amz-checksum-mode"
+    if mode_header in request_headers and request_headers[mode_header].upper() == "ENABLED":
         headers |= checksum_headers(checksum)
-    body = b"" if x.method == "HEAD" else await x.services.objects.open(record, start, length, customer_key)
+
+    if x.method == "HEAD":
+        return Reply(status, headers, b"", length)
+    body = await x.services.objects.open(record, start, length, customer_key)
     return Reply(status, headers, body, length)
 
 
@@ -126,12 +144,17 @@ async def _get_again(x: Exchange) -> Reply:
     key = x.loaded_object.key
     for attempt in range(1, MAX_ATTEMPTS + 1):
         # Many writers of one key can always be faster than a read. During the last attempt they must wait.
-        turn = objects.turn(x.loaded_bucket, key) if attempt == MAX_ATTEMPTS else nullcontext()
-        async with turn:
+        is_last_attempt = attempt == MAX_ATTEMPTS
+        writer_lock = objects.turn(x.loaded_bucket, key) if is_last_attempt else nullcontext()
+        async with writer_lock:
+            # Update the metadata first, because ``authorize_again`` loads ``x.object`` from it. The new
+            # object may have a different owner, ACL or tags, so the earlier decision does not cover it.
             await objects.renew(x.loaded_bucket, x.loaded_object)
             await authorize_again(x)
-            if check := RehearsalHooks.of(x.services).check_replaced_read:
-                await check(x)
+            test_server_check = RehearsalHooks.of(x.services).check_replaced_read
+            if test_server_check:
+                await test_server_check(x)
+
             try:
                 return await get_loaded(x)
             except CHANGED:
@@ -169,7 +192,7 @@ async def _feature_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
         headers["x-amz-tagging-count"] = str(tag_count(tags))
     if is_locked(x):
         headers |= await lock_headers(x, record)
-    if TRACKED in x.loaded_bucket.documents:
+    if TRACKED in x.loaded_bucket.documents:  # its versions can have a replication status
         headers |= await status_header(x, record)
     if "versionId" not in x.query:
         headers |= await expiration_headers(x, record.size, record.modified, tags)
@@ -177,9 +200,11 @@ async def _feature_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
 
 
 def _overrides(x: Exchange) -> dict[str, str]:
+    """The headers that ``response-*`` parameters replace. Raises S3Error for an anonymous request."""
     overrides = {header: x.query[name] for name, header in OVERRIDES.items() if x.query.get(name)}
     dialect = x.services.dialect
     if dialect is not None and dialect.has_open_overrides:
+        # The store follows another server's rules: no signature is needed, and values are sent as UTF-8.
         return {header: value.encode().decode("latin-1") for header, value in overrides.items()}
     if x.identity.anonymous:
         message = "Request specific response headers cannot be used for anonymous GET requests."
@@ -188,14 +213,17 @@ def _overrides(x: Exchange) -> dict[str, str]:
 
 
 async def _select(x: Exchange, record: ObjectRecord) -> _Selection:
+    """Select the bytes that ``partNumber`` or ``Range`` asks for."""
     header = x.headers.get("range")
     whole = _Selection(Span(0, record.size), False, record.properties.attributes.checksum)
+
     if "partNumber" in x.query:
         if header is not None:
             message = "Cannot specify both Range header and partNumber query parameter."
             raise S3Error("InvalidRequest", message)
-        return await _part(x, record, part_number(x), whole)
-    if header is None or not _range_holds(x, record):
+        return await _select_part(x, record, part_number(x), whole)
+
+    if header is None or not _meets_if_range(x, record):
         return whole
     try:
         span = parse_range(header, record.size)
@@ -203,31 +231,41 @@ async def _select(x: Exchange, record: ObjectRecord) -> _Selection:
         if record.size == 0 and header.startswith("bytes=-") and follows_minio(x):
             return whole  # MinIO returns the last bytes even of an empty object
         raise invalid_range(header, record.size) from None
-    return whole if span is None else _Selection(span, True, None)
+    if span is None:
+        return whole  # an invalid header is ignored
+    return _Selection(span, True, None)  # a 206 without a checksum, because that covers the whole object
 
 
-def _range_holds(x: Exchange, record: ObjectRecord) -> bool:
-    """Check ``If-Range``: if the object has changed, the client must get all of it, not a range."""
+def _meets_if_range(x: Exchange, record: ObjectRecord) -> bool:
+    """Whether ``If-Range`` is absent or matches. Otherwise the client must get the whole object."""
     if_range = x.headers.get("if-range")
     if if_range is None or if_range == f'"{record.etag}"':
         return True
-    return parse_http_date(if_range) == record.modified // 1000 * 1000
+    last_modified = record.modified // 1000 * 1000  # the client knows it only in whole seconds
+    return parse_http_date(if_range) == last_modified
 
 
-async def _part(x: Exchange, record: ObjectRecord, number: int, whole: _Selection) -> _Selection:
+async def _select_part(x: Exchange, record: ObjectRecord, number: int, whole: _Selection) -> _Selection:
+    """Select a part. An object without a list of parts counts as one part."""
     if record.parts == 0 or record.segments is None:
         if number != 1:
             raise S3Error("InvalidPartNumber", PartNumberRequested=str(number), ActualPartCount="1")
-        return _Selection(whole.span, record.size > 0, whole.checksum)
+        # Content-Range cannot describe zero bytes, so an empty part gets a 200.
+        return _Selection(whole.span, is_partial=record.size > 0, checksum=whole.checksum)
+
     metadata = x.services.metadata
-    located = await metadata.part(record.segments, number)
-    if located is None:
+    start_and_part = await metadata.part(record.segments, number)
+    if start_and_part is None:
         if not await metadata.parts(record.segments, limit=1):
-            raise BlobMissing(record.key)  # the object was replaced, and its list of parts deleted
+            # The object was replaced, and its list of parts deleted. This is one of CHANGED.
+            raise BlobMissing(record.key)
         raise S3Error("InvalidPartNumber", PartNumberRequested=str(number), ActualPartCount=str(record.parts))
-    start, part = located
-    composite = whole.checksum is not None and whole.checksum.type == "COMPOSITE"
-    checksum = replace(part.checksum, type="COMPOSITE") if part.checksum and composite else None
-    if checksum is None and is_minio_sdk(x, "go"):
+    start, part = start_and_part
+
+    is_composite = whole.checksum is not None and whole.checksum.type == "COMPOSITE"
+    checksum = None
+    if part.checksum and is_composite:
+        checksum = replace(part.checksum, type="COMPOSITE")
+    elif is_minio_sdk(x, "go"):
         checksum = part.checksum  # other clients could take it for the checksum of the whole object
-    return _Selection(Span(start, part.size), part.size > 0, checksum, record.parts)
+    return _Selection(Span(start, part.size), is_partial=part.size > 0, checksum=checksum, parts=record.parts)

@@ -1,5 +1,14 @@
-"""PutObject.
+"""PutObject: stores the body of a request as an object.
 
+The pipeline has authorized the request. This handler checks the headers, receives and verifies the data, and
+then *commits*: it sends the command that records the object in the metadata. Only then do clients see the
+object, and only then is the request acknowledged.
+
+Invalid headers are refused before the body is read. After the body, the request can still be refused if the
+client has lost its permission, or if the commit rejects it, for example for ``If-Match``. The received data
+are then discarded, and an existing object stays as it is.
+
+A *replica* is an object that replication writes, with the version id and the time of its source.
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html
 """
 
@@ -29,25 +38,35 @@ from bleepstore.s3.version_headers import written_version
 async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     """Check the headers, receive the body, and commit the object."""
     assert x.key is not None
+
+    # Check the headers first, so that a client does not send a large body in vain.
     reject_part_number(x)
     reject_unsupported_headers(x.headers, x.services.settings)
     content_range = x.headers.get(CONTENT_RANGE)
     if content_range:
-        check_content_range(content_range, x.body.length)
+        check_content_range(content_range, x.body.length)  # a fragment must not replace the whole object
+
     encryption, customer_key = requested_encryption(x)
     bucket = x.loaded_bucket
-    default = default_class(x) if TIERING_BY_DEFAULT in bucket.documents else "STANDARD"  # saves three calls
-    attributes = object_attributes(x.headers, encryption, x.services, default)
+    default_storage_class = "STANDARD"
+    if TIERING_BY_DEFAULT in bucket.documents:  # for other buckets, this test saves three calls
+        default_storage_class = default_class(x)
+    attributes = object_attributes(x.headers, encryption, x.services, default_storage_class)
     condition = write_condition(x.headers)
-    owner, acl, tags, lock = await _requested(x)
+    owner, acl, tags, lock = await _requested_properties(x)
     is_replica = REPLICA in x.headers
     if is_replica:
         await reject_existing_replica(x)
+
     received = await x.services.objects.receive(x.body, NewObject(bucket, x.key, attributes, customer_key))
     if content_range:
         await check_received_range(content_range, received)
+
+    # A body can take hours. If a user or a bucket has changed in that time, authorize again, or a revoked
+    # key could still write. ``authorize_received`` discards the data if that fails.
     if may_have_changed(x):
-        owner, acl, tags, lock = await authorize_received(x, received, lambda: _requested(x))
+        owner, acl, tags, lock = await authorize_received(x, received, lambda: _requested_properties(x))
+
     command = CommitObject(
         id=x.services.new_id(),
         at=x.services.clock(),
@@ -73,9 +92,15 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
         origin=event_origin(x),
     )
     if is_replica:
-        command.replica, etag = await authorize_received(x, received, lambda: requested_replica(x))
-        command.etag = etag or command.etag
+        replica, source_etag = await authorize_received(x, received, lambda: requested_replica(x))
+        command.replica = replica
+        if source_etag:
+            command.etag = source_etag
+
+    # The commit decides the condition, so that no other write can come between the check and the change. It
+    # gets the connection, ``x.sender``, so that it can drop the write of a client that has given up.
     committed = await received.commit(command, x.sender)
+
     headers = encryption_headers(x, received.encryption, context=True)
     headers |= checksum_headers(committed.checksum)
     headers |= await written_version(x, committed, tags)
@@ -83,14 +108,16 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     return Reply(headers=headers)
 
 
-async def _requested(x: Exchange) -> tuple[str, bytes | None, bytes | None, Lock | None]:
-    """Owner, ACL, tags and lock of the object. Raises S3Error, also if the client may not set them."""
+async def _requested_properties(x: Exchange) -> tuple[str, bytes | None, bytes | None, Lock | None]:
+    """The object's owner, ACL, tags and lock. Raises S3Error if they are invalid or not permitted."""
     owner, acl = await owner_and_acl(x)
-    return owner, acl, tags_from_header(x.headers.get("x-amz-tagging")), await lock_from_headers(x)
+    tags = tags_from_header(x.headers.get("x-amz-tagging"))
+    lock = await lock_from_headers(x)
+    return owner, acl, tags, lock
 
 
 def reject_part_number(x: Exchange) -> None:
-    """Raises S3Error InvalidArgument for a part without an upload id, which must not become an object."""
+    """Refuse a part without an upload id, which must not become an object. Raises S3Error."""
     if "partNumber" in x.query:
         message = "This operation does not accept partNumber without uploadId."
         raise invalid_argument(message, "partNumber", x.query["partNumber"])
