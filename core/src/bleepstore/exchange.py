@@ -203,7 +203,7 @@ class EndedReply:
     """The request. If it was refused early, some attributes of the exchange are not set. The attributes below
     always are."""
     identity: Identity
-    """Who sent the request; anonymous also if it was refused before its authentication."""
+    """Who sent the request. A request counts as anonymous if it was refused before its authentication."""
     operation: str
     """Name of the operation; ``""`` if none matched."""
     received: int
@@ -319,7 +319,7 @@ class Services(HashableValue):
 
     @property
     def gateway(self) -> ObjectStore | None:
-        """``objects`` if the storage backend has native layout. Plugins of API version 1 use it."""
+        """The same as ``objects`` if the backend has native layout. Plugins of API version 1 use it."""
         return self.objects if self.storage.capabilities.shared else None
 
     def report(self, task: str, text: str, progress: float | None = None) -> None:
@@ -433,14 +433,14 @@ class Exchange:
 
     @property
     def loaded_bucket(self) -> BucketRecord:
-        """``bucket``, but never ``None``. Raises LookupError if the operation loads no bucket."""
+        """The ``bucket``, which is never ``None``. Raises LookupError if the operation loads no bucket."""
         if self.bucket is None:
             raise LookupError(f"{self.operation.name} loads no bucket: see `loads` of its Operation")
         return self.bucket
 
     @property
     def loaded_object(self) -> ObjectRecord:
-        """``object``, but never ``None``. Raises LookupError if the operation loads no object."""
+        """The ``object``, which is never ``None``. Raises LookupError if the operation loads no object."""
         if self.object is None:
             raise LookupError(f"{self.operation.name} loads no object: see `loads` of its Operation")
         return self.object

@@ -34,7 +34,7 @@ class WrongCall(WrongContribution):
 
 
 def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> ChosenCalls:
-    """``specs``: each with its plugin. Raises WrongCall.
+    """Choose the admin calls to serve from pairs of a plugin and its call. Raises WrongCall.
 
     A built-in call gives way to an earlier plugin with its path. If only the name is the same, both answer.
     """
@@ -82,7 +82,7 @@ def _shared_action_notice(plugin: str, action: str) -> str:
 
 
 def _check(specs: Sequence[tuple[str, CallSpec]]) -> None:
-    """The name of a call is its action in policies, so it must be as unique as its path."""
+    """Check that the calls are valid, and unique by path and by name, which is their action in policies."""
     owners: dict[str, str] = {}
     for plugin, spec in specs:
         if not spec.path.startswith("/") or "" in spec.path[1:].split("/"):

@@ -215,7 +215,7 @@ class App:
         return self._check_settings(storage, objects)
 
     def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
-        """Raises ConfigError for settings that the backend cannot honour. Returns warnings."""
+        """Check that the backend can honor the settings, and return warnings. Raises ConfigError."""
         check_buckets(self._settings, objects)
         return [
             *settings_warnings(self._settings, storage, objects, self._hooks.disabled_features),
@@ -300,7 +300,7 @@ class App:
 
     @contextlib.asynccontextmanager
     async def _stopped_on_failure(self) -> AsyncIterator[None]:
-        """If the block fails, stop everything that it started. Raises StartFailed for START_FAULTS."""
+        """Stop everything that the block started if it fails. Raises StartFailed for START_FAULTS."""
         try:
             yield
         except BaseException as error:
@@ -565,7 +565,7 @@ async def open_store(
 
 
 def clock() -> int:
-    """Milliseconds since 1970."""
+    """The time in milliseconds since 1970."""
     return time.time_ns() // 1_000_000
 
 

@@ -12,7 +12,10 @@ if TYPE_CHECKING:
 
 
 async def user_provisioning(services: Services) -> UserProvisioning | None:
-    """``None`` if the configuration has no users, groups or policies, and had none. Raises ConfigError."""
+    """Prepare to apply the configured users, groups and policies.
+
+    Returns ``None`` if the configuration has none, and had none. Raises ConfigError.
+    """
     settings = services.settings
     applied = await services.metadata.iam_documents(APPLIED, limit=1)
     if not (settings.users or settings.groups or settings.policies or applied.entries):

@@ -22,7 +22,7 @@ class TableWithPlugins(OperationTable):
         rows: Sequence[tuple[str, Operation]],
         listings: Callable[[], Sequence[tuple[str, ListingSpec]]],
     ) -> None:
-        """Each row and each listing comes with the name of its plugin. Raises RouteConflict."""
+        """Index the rows. Each row and listing comes with the name of its plugin. Raises RouteConflict."""
         super().__init__(row for _, row in rows)
         self._listings = listings
         self._owners = {row.name: plugin for plugin, row in rows if plugin not in manager.built_ins}
@@ -52,7 +52,7 @@ class TableWithPlugins(OperationTable):
         return row
 
     def _is_for_plugin(self, plugin: str, row: Operation, query: Mapping[str, str]) -> bool:
-        """Only the query counts, because a client can send a header of the plugin with all its requests."""
+        # Only the query counts, because a client can send a header of the plugin with all its requests.
         if row.name in _LISTINGS:
             return any(owner == plugin and query.get(spec.name) == "true" for owner, spec in self._listings())
         return bool(row.query) and self._owners.get(row.name) == plugin

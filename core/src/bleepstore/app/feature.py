@@ -144,7 +144,7 @@ class DisabledFeature:
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
-        """They may be meant for another server."""
+        """Keep the commands, because they may be meant for another server."""
         return self.feature.commands
 
     @hookimpl
@@ -164,7 +164,7 @@ class DisabledFeature:
 
     @hookimpl
     def bleepstore_metrics(self) -> Iterable[MetricSource]:
-        """Dashboards and alerts keep their series, and show the work that waits."""
+        """Keep the metrics, so that dashboards and alerts show the work that waits."""
         return self.feature.bleepstore_metrics()
 
     def refusal(self) -> S3Error:

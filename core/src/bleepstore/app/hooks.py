@@ -140,7 +140,7 @@ class Hooks:
         return {one.plugin_name for one in self._implementations(hook)} - self._manager.built_ins
 
     def inactive_checks(self) -> Sequence[ProblemCheck]:
-        """One for each feature that is disabled or not installed.
+        """A check for each feature that is disabled or not installed.
 
         They must precede the checks of plugins, because they end failures that a later check would report.
         """
@@ -201,7 +201,8 @@ class Hooks:
         )
 
     def iam_api(self) -> IamApi | None:
-        """The plugin cannot register it in its start hook, because commands need it and do not call that."""
+        """The API of the plugin ``iam``, if that is enabled."""
+        # The plugin cannot register it in its start hook, because commands need it and do not call that.
         if "iam" not in self._manager.built_ins:
             return None
         plugin = self._manager.get_plugin("iam")

@@ -73,7 +73,7 @@ async def _open_jobs(services: Services) -> str:
 
 
 async def _buckets_with_snapshots(services: Services) -> str:
-    """Forks are not a use: they are ordinary buckets."""
+    # Forks do not use the feature: they are ordinary buckets.
     reads = services.metadata.copy_reads
     after = ""
     names = list[str]()
@@ -92,7 +92,7 @@ async def _buckets_with_snapshots(services: Services) -> str:
 
 
 async def _expiring_buckets(services: Services) -> str:
-    """The document of ``keep_deleted`` can remain after the setting is turned off. That is not a use."""
+    # The document of ``keep_deleted`` can remain after the setting is turned off, so its value decides.
     from bleepstore.upkeep.keep_deleted import kept_days
 
     names: list[str] = []

@@ -34,7 +34,7 @@ class Claims:
     """The owner of each name. Add the built-in plugins first."""
 
     def __init__(self, manager: Manager, titles: Mapping[str, str]) -> None:
-        """``titles``: how messages name each plugin."""
+        """Begin with the names of the core. ``titles`` says how messages name each plugin."""
         self._manager = manager
         self._titles = titles
         self._owners: dict[_Name, pluggy.HookImpl | None] = {

@@ -10,7 +10,7 @@ from bleepstore.settings import ConfigError, Settings
 
 
 def check_needed_plugins(settings: Settings, manager: Manager) -> None:
-    """Raises ConfigError."""
+    """Refuse settings that need a missing plugin. Raises ConfigError."""
     # Without scans, the listings of a served folder would be wrong.
     if settings.storage.backend == FILES and not manager.has_plugin("upkeep"):
         from bleepstore.config.folder_layout import check_folder_settings

@@ -47,7 +47,7 @@ class NewStore:
     _objects: Path | None = None
 
     def note(self, at: str, section: Any) -> None:
-        """Call this with the section ``at`` of each engine, before the engines start.
+        """Record the paths in an engine's section ``at``. Call it for each engine before they start.
 
         Raises ConfigError if the store would be created on a mount point whose disk is missing.
         """
@@ -80,9 +80,9 @@ class NewStore:
             )
 
     def discard(self, settings: Settings, error: BaseException) -> None:
-        """Call this after the engines have stopped.
+        """Delete the store that a failed start has created. Call it after the engines have stopped.
 
-        Another backend than the local one may have recorded the id of the store, and would refuse each new
+        A backend other than the local one may have recorded the id of the store, and would refuse each new
         one. So its database stays, unless the backend has refused this id.
         """
         if self._database is not None and (self._objects is not None or isinstance(error, StoreMismatch)):
@@ -101,7 +101,7 @@ def with_recorded_exclusions(settings: Settings, database: Path | None, *, serve
 
 
 def check_served_folder(settings: Settings, database: Path | None) -> None:
-    """Raise ConfigError if the settings or the store name a folder that cannot be served in this way."""
+    """Check that the folder of the settings or the store can be served in this way. Raises ConfigError."""
     if database is not None and (settings.storage.backend == FILES or has_folder_record(database.parent)):
         from bleepstore.config.folder_layout import check_served_store
 
@@ -164,7 +164,7 @@ def _entries(folder: Path) -> list[Path]:
 
 
 def _age(file: Path) -> float:
-    """Seconds since a file was changed; 0 if that is unknown."""
+    """The seconds since a file was changed; 0 if that is unknown."""
     with contextlib.suppress(OSError):
         return time.time() - file.stat().st_mtime
     return 0

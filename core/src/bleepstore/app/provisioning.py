@@ -63,7 +63,7 @@ def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
 
 
 def check_buckets(settings: Settings, objects: ObjectStore) -> None:
-    """Raises ConfigError for an invalid name, and for ``keep_deleted`` if the backend has no versions."""
+    """Check the buckets' names, and that ``keep_deleted`` has a backend with versions. Raises ConfigError."""
     accounts = ConfiguredAccounts(settings.auth)
     for bucket in configured_buckets(settings):
         if bucket.keep_deleted is not None and not objects.keeps_versions:
@@ -106,7 +106,7 @@ async def provision(services: Services) -> None:
 
 
 async def provision_unless_full(services: Services) -> None:
-    """A server with a full disk must start, so that clients can delete objects."""
+    """Provision, but only warn if the disk is full: the server must start, so that clients can delete."""
     try:
         await provision(services)
     except MetadataFull:

@@ -34,8 +34,8 @@ def settings_warnings(
 
     for user in settings.users:
         groups = [settings.groups[name] for name in user.groups]
-        has_rights = user.rights or user.policy or any(group.rights or group.policy for group in groups)
-        if not has_rights:
+        has_permissions = user.rights or user.policy or any(group.rights or group.policy for group in groups)
+        if not has_permissions:
             yield f"user {user.user_name}: the configuration gives it no rights; set `rights`"
 
 

@@ -31,14 +31,14 @@ log = logging.getLogger("bleepstore")
 
 
 def check_dialect_names(hooks: Hooks, server: ServerSettings) -> None:
-    """Raises StartFailed if no plugin has a dialect that the settings name."""
+    """Check that a plugin has each dialect that the settings name. Raises StartFailed."""
     for at, name in (("dialect", server.dialect), ("new_store_dialect", server.new_store_dialect)):
         if name not in ("", AWS):
             _build(hooks, name, f"server.{at} is {name!r}")
 
 
 def _build(hooks: Hooks, name: str, subject: str) -> Dialect:
-    """Raises StartFailed with a message that begins with ``subject``."""
+    """Build the named dialect. Raises StartFailed with a message that begins with ``subject``."""
     specs = hooks.all("dialects", DialectSpec)
     for spec in specs:
         if spec.name == name:
@@ -85,7 +85,7 @@ class StoreDialect:
         return "" if name == AWS else name
 
     async def _record(self, name: str) -> None:
-        """Raises StartFailed, and the errors of ``apply``."""
+        """Record the dialect in the store. Raises StartFailed, and the errors of ``apply``."""
         prefix = _build(self._hooks, name, f"server.dialect is {name!r}").refused_key_prefix
         command = SetDialect(**self._services.stamp(), name=name, refused_key_prefix=prefix)
         try:
@@ -161,7 +161,7 @@ class StoreDialect:
         await self._read()
 
     async def _is_new_cluster(self) -> bool:
-        """A node that joins an older cluster also begins with an empty database."""
+        # The age of the buckets decides, because a node that joins an older cluster also begins empty.
         buckets = await self._services.metadata.all_buckets(after="", limit=1000)
         return all(not isinstance(one, str) and one.created >= self._started for one in buckets.entries)
 

@@ -32,7 +32,7 @@ log = logging.getLogger("bleepstore")
 
 class Trial:
     def __init__(self, settings: Settings, database: Path) -> None:
-        """Raises ConfigError for the settings of a cluster."""
+        """Restrict the settings for a test restore. Raises ConfigError for the settings of a cluster."""
         if settings.metadata.engine != "sqlite":
             raise ConfigError(
                 f"metadata.engine: is {settings.metadata.engine}, but {IS_TRIAL}, which joins no cluster: "
@@ -65,7 +65,7 @@ class Trial:
         raise ConfigError(f"storage.backend: {IS_TRIAL}, and {name} cannot be opened read-only")
 
     def check_writable(self) -> None:
-        """Raises ConfigError if a command cannot add objects."""
+        """Check that a command can add objects. Raises ConfigError."""
         if self.is_read_only:
             raise ConfigError(f"{self._database.parent}: {IS_TRIAL}, which only reads its folder or cloud")
 

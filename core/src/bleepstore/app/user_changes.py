@@ -76,7 +76,7 @@ class EntryChange:
         self._close(group, await self._grant(group, self._services.settings.groups[name], applied))
 
     async def user(self, entry: IamUserSettings, all_keys: Set[str]) -> None:
-        """``all_keys``: the access keys of all entries."""
+        """Apply the entry of a user. ``all_keys`` has the access keys of all entries."""
         new = UserRecord(name=entry.user_name, id=new_id("AIDA"), created=self._now)
         user, applied = await self._open(new)
         wanted = await self._grant(user, entry, applied)
@@ -107,7 +107,10 @@ class EntryChange:
         return None
 
     async def commit(self) -> None:
-        """Raises Refused IAM_CHANGED if another process was faster, and the errors of the engine."""
+        """Store and log the changes.
+
+        Raises Refused IAM_CHANGED if another process was faster, and the errors of the engine.
+        """
         if self._documents:
             command = PutIamDocuments(
                 **self._services.stamp(), documents=self._documents, unchanged=self._unchanged
@@ -165,7 +168,7 @@ class EntryChange:
     def _log(self, level: int, record: Named, text: str) -> None:
         self._lines.append((level, f"{record.kind} {record.name}: {text}"))
 
-    # --- rights -----------------------------------------------------------------------------------------
+    # --- permissions ------------------------------------------------------------------------------------
 
     async def _grant(
         self, entity: Entity, entry: IamUserSettings | GroupSettings, applied: dict[str, Any]
@@ -219,7 +222,7 @@ class EntryChange:
             user.keys.append(key)
         stored = users.stored_secret(key)
         limits = (expiry_of(pair), pair.policy or "")
-        # If the old secret is unknown, a new one still ends the sessions: they are sealed with it.
+        # If the old secret is unknown, a new one still ends the sessions: their tokens depend on it.
         if ends_sessions or stored not in (None, pair.secret_key) or limits != (key.expires, key.policy):
             self._documents[document] = user.name.encode()
         key.configured = True
@@ -251,6 +254,6 @@ def _pop_configured_key(user: UserRecord, access_key: str) -> KeyRecord | None:
 
 
 def _merged(stored: Sequence[str], applied: Sequence[str], wanted: Sequence[str]) -> list[str]:
-    """``stored`` with the items that were added to the configuration, and without the removed ones."""
+    """Update ``stored`` with the items that were added to the configuration or removed from it."""
     kept = [item for item in stored if item in wanted or item not in applied]
     return kept + [item for item in wanted if item not in applied and item not in kept]

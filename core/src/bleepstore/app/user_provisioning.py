@@ -28,8 +28,10 @@ T = TypeVar("T")
 
 RETRY_INTERVAL = 1.0
 """Seconds between two attempts."""
-RACE_ATTEMPTS, RACE_DELAY = 10, 0.05
-"""Attempts for an entry that other nodes change at the same time, and the seconds between them."""
+RACE_ATTEMPTS = 10
+"""Attempts for an entry that other nodes change at the same time."""
+RACE_DELAY = 0.05
+"""Seconds between these attempts."""
 REMOVED = {
     "user": "keeps its rights and keys; to delete it, run `bleepstore user remove {}`",
     "group": "keeps its rights and other members; delete it with IAM if you do not need it",
@@ -43,7 +45,7 @@ class UserProvisioning:
     """The state of one process."""
 
     def __init__(self, services: Services) -> None:
-        """Raises ConfigError. Programs that embed the server pass settings that no loader has checked."""
+        """Check the settings, which no loader has seen if a program embeds the server. Raises ConfigError."""
         settings = services.settings
         check_users(settings, lambda *at: dotted(at))
         if services.metadata.iam_seq is None:
@@ -190,8 +192,8 @@ class UserProvisioning:
     async def _report_buckets(
         self, holder: str, entry: IamUserSettings | GroupSettings, configured: set[str]
     ) -> None:
-        """``configured``: the names in the setting ``buckets``."""
-        targets = [rights.partition(":")[2] for rights in entry.rights if not rights.startswith("arn:")]
+        """Warn of permissions with a ``*``, or for a bucket that neither exists nor is ``configured``."""
+        targets = [grant.partition(":")[2] for grant in entry.rights if not grant.startswith("arn:")]
         for target in targets:
             if "*" in target:
                 log.warning(

@@ -33,7 +33,7 @@ class BodyBudget:
     __slots__ = ("_by_account", "_largest", "held", "limit", "max_pieces", "pieces")
 
     def __init__(self, largest: int) -> None:
-        """``largest``: maximum size of a document, in bytes."""
+        """Create a budget for documents of at most ``largest`` bytes each."""
         self.limit = largest * MAX_DOCUMENTS
         self.max_pieces = MAX_PIECES
         self.pieces = 0

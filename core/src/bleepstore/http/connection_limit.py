@@ -74,7 +74,7 @@ class ConnectionLimit:
         return True
 
     def admit(self, connection: Counted, holder: Holder) -> None:
-        """Make room for a guest. Raises S3Error ServiceUnavailable."""
+        """Free a place for a guest. Raises S3Error ServiceUnavailable."""
         while connection in self.guests and not self.admit_if_free(connection):
             by_holder = self._count()
             yielding = yielding_holder({key: len(held) for key, held in by_holder.items()}, holder)

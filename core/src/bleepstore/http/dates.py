@@ -17,7 +17,7 @@ _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct",
 
 
 def http_date(at: int) -> str:
-    """``Fri, 02 Jan 2026 03:04:05 GMT``."""
+    """Format milliseconds as ``Fri, 02 Jan 2026 03:04:05 GMT``."""
     return _http_date(at // 1000)
 
 
@@ -31,7 +31,7 @@ def _http_date(seconds: int) -> str:
 
 
 def iso_time(at: int) -> str:
-    """``2026-01-02T03:04:05.000Z``."""
+    """Format milliseconds as ``2026-01-02T03:04:05.000Z``."""
     minute, second = divmod(at // 1000, 60)
     return f"{_iso_minute(minute)}{second:02}.000Z"
 

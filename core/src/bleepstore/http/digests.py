@@ -179,7 +179,7 @@ class Digests:
             raise self._fault
 
     def verify(self, trailers: Mapping[str, str], trailer_signature: str | None) -> None:
-        """Raise S3Error if a digest differs from the declared one. Call it after the last piece."""
+        """Compare the digests with the declared ones, after the last piece. Raises S3Error."""
         self.check()
         declared = self._declared
         if declared.trailers or trailers:

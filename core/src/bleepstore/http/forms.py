@@ -33,7 +33,7 @@ class Form:
     """Reads one form from the raw pieces of a body."""
 
     def __init__(self, body: AsyncIterator[bytes], content_type: str) -> None:
-        """Raises S3Error MalformedPOSTRequest for a content type without a boundary."""
+        """Prepare the parser. Raises S3Error MalformedPOSTRequest for a content type without a boundary."""
         # Imported here because most servers receive no forms.
         from python_multipart.multipart import MultipartParser, parse_options_header
 
@@ -188,7 +188,10 @@ class FormFile(VerifiedBody):
     def __init__(
         self, form: Form, headers: dict[str, str], raw: Body, bounds: tuple[int, int] | None, limit: int
     ) -> None:
-        """``headers``: the fields as headers. ``bounds``: the content-length-range of the policy."""
+        """Wrap the file of a form.
+
+        ``headers`` are its fields, and ``bounds`` is the content-length-range of its policy.
+        """
         super().__init__()
         self._form = form
         self._headers = headers
@@ -218,7 +221,7 @@ class FormFile(VerifiedBody):
         self._ended = True
 
     async def read(self, limit: int) -> bytes:
-        """The file is streamed, so it cannot be read at once."""
+        """Fail, because the file is streamed and cannot be read at once."""
         raise NotImplementedError
 
     def authenticated(self, authentication: Authentication) -> None:

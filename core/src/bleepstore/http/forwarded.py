@@ -31,7 +31,7 @@ class TrustedProxies:
     """The configured proxies, as addresses or networks."""
 
     def __init__(self, proxies: Sequence[str], *, trust_host: bool = False) -> None:
-        """``trust_host``: use the ``X-Forwarded-Host`` of these proxies."""
+        """Trust these proxies, and with ``trust_host`` also their ``X-Forwarded-Host``."""
         self._trust_host = trust_host
         self.networks = tuple(ipaddress.ip_network(p, strict=False) for p in proxies)
 

@@ -200,7 +200,7 @@ def _decode_words(value: str) -> str:
 
 
 def _decode_word(charset: str, encoding: str, text: str) -> str:
-    """Raises ValueError, LookupError."""
+    """Decode a word of RFC 2047. Raises ValueError, LookupError."""
     charset = charset.partition("*")[0]  # without the language (RFC 2231 section 5)
     if not _CHARSET.fullmatch(charset):
         raise LookupError(charset)
@@ -231,7 +231,7 @@ def reject_unsupported_headers(headers: Mapping[str, str], settings: Settings) -
 
 
 def reject_mfa(headers: Mapping[str, str]) -> None:
-    """Raises S3Error NotImplemented for an MFA code: the client would think that it was checked."""
+    """Refuse an MFA code with NotImplemented: the client would think that it was checked."""
     if headers.get("x-amz-mfa"):
         message = "MFA delete is not implemented. Send the request without x-amz-mfa."
         raise S3Error("NotImplemented", message, Header="x-amz-mfa")

@@ -31,7 +31,7 @@ class Proxy:
     """An HTTP proxy. ``str`` returns its address without credentials."""
 
     def __init__(self, url: str) -> None:
-        """Raises ValueError, whose message does not contain the URL."""
+        """Parse the URL of a proxy. Raises ValueError, whose message does not contain the URL."""
         try:
             parts = urlsplit(url)
             port = 80 if parts.port is None else parts.port
@@ -61,7 +61,7 @@ class Proxy:
         return "\r\n".join([*lines, "", ""]).encode()
 
     def check_tunnel(self, reply: bytes) -> None:
-        """Raise ProxyError unless the reply, up to its empty line, opens the tunnel."""
+        """Check that the reply, up to its empty line, opens the tunnel. Raises ProxyError."""
         words = reply.split(None, 2)
         if not (
             reply.startswith(b"HTTP/1.") and reply.endswith(b"\r\n\r\n") and words[1:] and words[1].isdigit()
@@ -113,7 +113,7 @@ def proxy_for(setting: SecretUrl | None, url: str, variables: Mapping[str, str] 
 
 
 def authority(host: str, port: int) -> str:
-    """``HOST:PORT`` as it is written in a URL."""
+    """Format ``HOST:PORT`` as in a URL."""
     return f"[{host}]:{port}" if ":" in host else f"{host.encode('idna').decode()}:{port}"
 
 

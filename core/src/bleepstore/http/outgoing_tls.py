@@ -62,7 +62,7 @@ def trust(context: SSLContext, file: Path | str) -> None:
 
 
 def trusting(file: Path | str | None) -> SSLContext:
-    """``create_default_context(cafile=file)``. Raises :class:`UnusableFile`."""
+    """Create a context as ``create_default_context(cafile=file)`` does. Raises :class:`UnusableFile`."""
     try:
         return create_default_context(cafile=file)
     except OSError:

@@ -26,7 +26,7 @@ class Receiver(asyncio.BufferedProtocol):
     __slots__ = ("_http", "_in_place", "_memory", "_shared")
 
     def __init__(self, http: Any, shared: memoryview) -> None:
-        """``shared``: a buffer for all connections. It is free after each read, before other code runs."""
+        # All connections use the buffer ``shared``. It is free after each read, before other code runs.
         self._http = http
         self._shared = shared
         self._in_place = False
@@ -74,18 +74,20 @@ class Receiver(asyncio.BufferedProtocol):
     # Events that are only passed on:
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The connection is closed."""
-        http, self._http, self._memory = self._http, None, None  # avoids a reference cycle
+        """Report that the connection is closed."""
+        http = self._http
+        self._http = None  # avoids a reference cycle
+        self._memory = None
         http.connection_lost(exc)
 
     def eof_received(self) -> bool | None:
-        """The client has closed its sending side."""
+        """Report that the client has closed its sending side."""
         return self._http.eof_received()  # type: ignore[no-any-return]
 
     def pause_writing(self) -> None:
-        """Too many bytes of replies wait for the client."""
+        """Report that too many bytes of replies wait for the client."""
         self._http.pause_writing()
 
     def resume_writing(self) -> None:
-        """The client has read most of the waiting bytes."""
+        """Report that the client has read most of the waiting bytes."""
         self._http.resume_writing()

@@ -48,7 +48,7 @@ class RehearsalHooks(NamedTuple):
 
 
 class RegionalEndpoints:
-    """It is in ``Services.shared`` if the region of a signature stands for the endpoint of that region."""
+    """A marker in ``Services.shared``: the region of a signature stands for the endpoint of that region."""
 
 
 def is_lenient(services: Services) -> bool:
@@ -58,7 +58,7 @@ def is_lenient(services: Services) -> bool:
 
 
 def clock_offset(x: Exchange, at: int | None = None) -> int:
-    """Milliseconds by which a test's frozen or moved clock is ahead. It is 0 unless the server is lenient.
+    """The milliseconds by which a test's frozen or moved clock is ahead; 0 unless the server is lenient.
 
     ``at``: a time of the client, by default the ``X-Amz-Date`` of the request.
     """

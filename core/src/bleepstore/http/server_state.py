@@ -40,7 +40,7 @@ class OpenConnection(Protocol):
 
 
 class ServerState:
-    """One for each server and process."""
+    """The state of one server in one process."""
 
     entry: Entry
     """Set before the first connection is made."""
@@ -50,7 +50,7 @@ class ServerState:
     def __init__(
         self, settings: Settings, timeouts: Timeouts | None = None, *, name: str | None = "BleepStore"
     ) -> None:
-        """``name``: the value of the Server header. ``None``: replies do not have this header."""
+        """Create the state. ``name`` is the value of the Server header, or ``None`` to omit it."""
         self.header_bytes = settings.server.limits.header_bytes
         self.keep_alive = settings.server.keep_alive
         self.timeouts = timeouts or Timeouts()

@@ -26,7 +26,8 @@ _AMBIGUOUS_PARAMETERS = frozenset({"delimiter", "marker", "max-keys"})
 
 
 def refuse_listing_without_bucket(x: Exchange) -> None:
-    """Raises S3Error InvalidRequest. SDKs would read the list of buckets as an empty list of objects."""
+    """Refuse to list objects without a bucket. Raises S3Error InvalidRequest."""
+    # SDKs would read the list of buckets as an empty list of objects.
     is_listing = not _LISTING_PARAMETERS.isdisjoint(x.query)
     may_be_listing = not _AMBIGUOUS_PARAMETERS.isdisjoint(x.query)
     if is_listing or (may_be_listing and _host_may_name_bucket(x)):

@@ -29,7 +29,7 @@ class UnreadReplies:
     """The connections of one process with more unread bytes than their high-water mark."""
 
     def __init__(self, limit: int | None = None) -> None:
-        """``limit``: in bytes. Default: a quarter of the machine's memory, but at most :data:`MAX_UNREAD`."""
+        """Allow ``limit`` bytes: by default a quarter of the machine's memory, up to :data:`MAX_UNREAD`."""
         self.limit = limit or min(MAX_UNREAD, _memory() // 4)
         self.held = 0
         """Sum of the unread bytes in this process, as measured at the last check of each connection."""
@@ -163,7 +163,7 @@ class Flow:
         self._replies.add(self._transport, self.holder)
 
     def resume_writing(self) -> None:
-        """The client has read most of the waiting bytes, or is gone."""
+        """Let the reply continue: the client has read most of the waiting bytes, or is gone."""
         self.write_paused = False
         self._writable.set()
         self._replies.remove(self._transport)

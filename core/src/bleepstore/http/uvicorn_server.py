@@ -42,7 +42,7 @@ class UvicornServer(Server):
     """A server that answers requests during the block of :meth:`listening`."""
 
     def __init__(self, application: Any, *, grace: float, tls: ssl.SSLContext | None, **options: Any) -> None:
-        """``grace``: seconds for running requests when the server stops. ``options``: for its ``Config``."""
+        """Configure uvicorn with ``options``. At a stop, running requests get ``grace`` seconds."""
         config = Config(
             application,
             interface="asgi3",

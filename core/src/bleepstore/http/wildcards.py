@@ -113,7 +113,7 @@ class MarkedWildcard(Wildcard):
 
 @lru_cache(maxsize=8)
 def _marked(text: str) -> str:
-    """The result is cached, because a policy can compare a long header with a thousand patterns."""
+    # The result is cached, because a policy can compare a long header with a thousand patterns.
     return text.replace("*", LITERAL_MARKS["*"]).replace("?", LITERAL_MARKS["?"])
 
 

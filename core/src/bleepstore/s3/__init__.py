@@ -1,8 +1,7 @@
 """The S3 API: from a request to its reply.
 
 ``entry`` reads a request and writes its reply, ``pipeline`` finds the operation and authorizes the request,
-and a handler answers it. The file of a handler is named after the operation, and also contains its row of
-the operation table:
+and a handler answers it. ``table`` lists the operations. The file of a handler is named after its operation:
 
 - ``listing/``: operations whose names begin with List.
 - ``bucket/``: one bucket and its sub-resources (``cors``, ``policy``).

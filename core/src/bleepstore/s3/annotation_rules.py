@@ -19,7 +19,7 @@ DIRECTIVE = "x-amz-object-annotation-directive"
 
 
 def requested_name(x: Exchange) -> str:
-    """Raises S3Error AnnotationNameTooLong, InvalidAnnotationName."""
+    """The annotation name in the query. Raises S3Error AnnotationNameTooLong, InvalidAnnotationName."""
     name = x.query.get("annotationName", "")
     if not name or not _has_valid_characters(name) or name.lower().startswith(("aws", "s3")):
         raise S3Error("InvalidAnnotationName")
@@ -29,7 +29,7 @@ def requested_name(x: Exchange) -> str:
 
 
 def requested_prefix(x: Exchange) -> str:
-    """Raises S3Error InvalidPrefix."""
+    """The annotation prefix in the query. Raises S3Error InvalidPrefix."""
     prefix = x.query.get("annotation-prefix", "")
     if not _has_valid_characters(prefix) or len(prefix.encode()) > MAX_NAME_BYTES:
         raise S3Error("InvalidPrefix")
@@ -41,7 +41,7 @@ def _has_valid_characters(name: str) -> bool:
 
 
 def check_encryption(x: Exchange, encryption: Encryption | None) -> None:
-    """Raises S3Error if an object with this encryption cannot have annotations."""
+    """Check that an object with this encryption can have annotations. Raises S3Error."""
     if encryption is None:
         return
     if encryption.algorithm == SSE_C:
@@ -58,7 +58,7 @@ async def has_annotations(x: Exchange, bucket: BucketRecord, record: ObjectRecor
 
 
 async def copies_annotations(x: Exchange, source: CopySource, encryption: Encryption | None) -> bool:
-    """Whether CopyObject has annotations to copy. Raises S3Error, also if the client may not copy them."""
+    """Whether CopyObject has annotations to copy. Raises S3Error, for example if that is not permitted."""
     directive = x.headers.get(DIRECTIVE) or x.query.get(DIRECTIVE, "COPY")
     if directive not in ("COPY", "EXCLUDE"):
         raise invalid_argument("Unknown annotation directive.", DIRECTIVE, directive)
@@ -73,7 +73,7 @@ async def copies_annotations(x: Exchange, source: CopySource, encryption: Encryp
 
 
 async def rekey_copied_annotations(x: Exchange, committed: Committed) -> None:
-    """A new copy shares the values of its source. Write them again if the copy has another key."""
+    """Rewrite the annotations that a new copy shares with its source, if it has a different key."""
     _, copy = await x.services.metadata.object(x.loaded_bucket.name, x.key or "", committed.version)
     if copy is not None and copy.seq == committed.seq:
         encryption = copy.properties.attributes.encryption

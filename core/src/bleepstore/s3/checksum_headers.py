@@ -22,7 +22,7 @@ def requested_algorithm(headers: Mapping[str, str]) -> str | None:
 
 
 def checksum_headers(checksum: Checksum | None) -> dict[str, str]:
-    """``x-amz-checksum-NAME`` and ``x-amz-checksum-type``."""
+    """The headers ``x-amz-checksum-NAME`` and ``x-amz-checksum-type``."""
     if checksum is None:
         return {}
     return {ALGORITHMS[checksum.algorithm].header: checksum.value, "x-amz-checksum-type": checksum.type}

@@ -21,9 +21,9 @@ _EMPTY = ("bytes */0", "bytes 0--1/0")  # the second is what clients compute fro
 
 
 def check_content_range(header: str, size: int | None, *, part: int | None = None) -> None:
-    """Raises S3Error InvalidArgument unless a body of ``size`` bytes is a whole object, or a whole ``part``.
+    """Check that a body of ``size`` bytes is a whole object, or a whole ``part``.
 
-    ``size`` is ``None`` if it is not known yet.
+    ``size`` is ``None`` if it is not known yet. Raises S3Error InvalidArgument.
     """
     if header in _EMPTY and not size:
         return

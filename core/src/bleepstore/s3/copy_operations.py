@@ -82,7 +82,7 @@ async def _copy(x: Exchange, copy: Callable[[Exchange, CopySource], Awaitable[Re
 
 
 async def _check_upload(x: Exchange) -> None:
-    """The copy may have failed because its upload was removed. Then raises S3Error NoSuchUpload."""
+    """Check whether a copy has failed because its upload was removed. Raises S3Error NoSuchUpload."""
     if x.upload is not None:
         _, upload = await x.services.metadata.upload(x.bucket_name or "", x.upload.key, x.upload.id)
         if upload is None or upload.completed is not None:
@@ -90,7 +90,7 @@ async def _check_upload(x: Exchange) -> None:
 
 
 def check_size(size: int) -> None:
-    """Raises S3Error InvalidRequest for more than MAX_COPY_BYTES."""
+    """Refuse a copy of more than MAX_COPY_BYTES. Raises S3Error InvalidRequest."""
     if size > MAX_COPY_BYTES:
         message = "The specified copy source is larger than the maximum allowable size for a copy source: "
         raise S3Error("InvalidRequest", f"{message}{MAX_COPY_BYTES}")

@@ -1,6 +1,6 @@
 """Reads the documents of requests, and writes those of replies.
 
-While a client sends a document, its rights can be revoked and the object can be replaced. So there is a
+While a client sends a document, its permissions can be revoked and the object can be replaced. So there is a
 timeout for documents, and the request is authorized again after its document was received.
 """
 

@@ -36,7 +36,7 @@ class ControlRow(NamedTuple):
 
 
 class ControlRows(list[Callable[[], Iterable[ControlRow]]]):
-    """In ``Services.shared``: sources of further rows, called if no row of the kernel matches."""
+    """Sources of further rows, called if no row of the kernel matches. Kept in ``Services.shared``."""
 
 
 class SnapshotApi(NamedTuple):

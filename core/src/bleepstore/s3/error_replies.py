@@ -145,7 +145,8 @@ def _encryption_refused(fault: EncryptionRefused) -> S3Error:
 
 
 def _refused(refused: Refused, x: Exchange) -> S3Error:
-    bucket, key = x.bucket_name or "", x.key or ""
+    bucket = x.bucket_name or ""
+    key = x.key or ""
     match refused.reason:
         case Reason.NO_SUCH_BUCKET:
             return S3Error("NoSuchBucket", BucketName=bucket)

@@ -35,5 +35,6 @@ def use_page_if_expired(x: Exchange, error: S3Error) -> None:
     """Replace the document of ``error`` by the page, if it refuses an expired link. Call it for browsers."""
     is_link = "X-Amz-Signature" in x.query or "Signature" in x.query
     if is_link and error.code in EXPIRIES and error.message.startswith(EXPIRIES[error.code]):
-        error.document, error.status = PAGE, 403  # ExpiredToken has 400
+        error.document = PAGE
+        error.status = 403  # ExpiredToken has 400
         error.headers |= HEADERS

@@ -124,7 +124,7 @@ async def _may_refresh(
 ) -> bool:
     """Whether the caller has ``permission`` for a key. Raises S3Error AccessDenied in place of a wrong 404.
 
-    A new row has the owner of the bucket, and no ACL or tags. So the rights are those for a missing row.
+    A new row has the owner of the bucket, and no ACL or tags. So it has the permissions of a missing row.
     """
     if version not in (None, NULL_VERSION):
         return False
@@ -141,7 +141,7 @@ async def _may_refresh(
 
 
 async def _discover_bucket(x: Exchange, name: str) -> BucketRecord | None:
-    """Create the bucket of a new folder. Only its owner, the first account, has rights to it."""
+    """Create the bucket of a new folder. Only its owner, the root account, has access to it."""
     if not (_is_first_account(x) and is_bucket_name(name) and await _objects(x).folder.has_bucket(name)):
         return None
     return await find_bucket(x.services, name, make=True, is_upstream=True)

@@ -93,7 +93,7 @@ def _keeps_default_class(x: Exchange, value: str) -> bool:
 
 
 def _takes_xml(x: Exchange, value: str) -> bool:
-    """Tigris's client asks for its list of buckets with a bare urllib3. Others send the header by habit."""
+    # Tigris's client asks for a JSON list of buckets with a bare urllib3. Others send the header by habit.
     is_json = x.operation.name == "ListBuckets" and value == "application/json"
     return not (is_json and x.headers.get("user-agent", "").startswith("python-urllib3/"))
 

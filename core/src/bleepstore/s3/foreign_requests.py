@@ -174,7 +174,7 @@ async def answer_foreign(handler: Handler, x: Exchange) -> Reply:
 
 
 def refuse_foreign_lookup(x: Exchange, error: S3Error) -> None:
-    """Raises S3Error NotImplemented if ``error`` says that something is missing which the client may expect.
+    """Refuse with NotImplemented if ``error`` says that something is missing which the client may expect.
 
     MinIO would find a key in an archive, and Tigris in a snapshot. No wrapper has seen the request, so an
     unknown name counts only if no third party has one. MinIO's replicas are not translated yet.
@@ -187,7 +187,7 @@ def refuse_foreign_lookup(x: Exchange, error: S3Error) -> None:
 
 
 def refuse_foreign_fields(x: Exchange, fields: Mapping[str, str]) -> None:
-    """Raises S3Error NotImplemented for a field of a form that is refused as a header. MinIO has own ones."""
+    """Refuse MinIO's form fields, and those that are refused as headers. Raises S3Error NotImplemented."""
     for name, value in fields.items():
         if name.startswith(MINIO_PREFIX):
             raise refusal(MINIO_FIELD, "form field", name)
@@ -196,7 +196,7 @@ def refuse_foreign_fields(x: Exchange, fields: Mapping[str, str]) -> None:
 
 
 def refuse_foreign_method(x: Exchange) -> None:
-    """Raises S3Error NotImplemented if a request without a row is one of a later S3 or of another server."""
+    """Refuse a request without a row with NotImplemented, if it is for a later S3 or another server."""
     query = x.query
     content_type = x.headers.get("content-type", "")
     if x.method == "POST":
@@ -260,7 +260,7 @@ async def _authorize_plain(x: Exchange) -> None:
 
 
 async def _answer_unless_removed(answer: Handler | S3Error, names: Set[str], x: Exchange) -> Reply:
-    """If a wrapper has removed the headers, the request is for the plain operation."""
+    """Answer a snapshot request, or run the plain operation if a wrapper has removed its headers."""
     if _snapshot_headers(x) != names:
         await _authorize_plain(x)
         assert x.operation.handler is not None

@@ -35,7 +35,7 @@ def read_plus_as_space(x: Exchange, addressing: Addressing) -> None:
 
 
 async def try_key_with_spaces(x: Exchange, addressing: Addressing) -> None:
-    """If an anonymous read finds no object, load the key with a space for each ``+``.
+    """Load the key with a space for each ``+``, if an anonymous read has found no object.
 
     Only reads try both keys: a write or a delete could change the wrong object.
     """
@@ -52,7 +52,7 @@ async def try_key_with_spaces(x: Exchange, addressing: Addressing) -> None:
 
 
 async def _has_object(x: Exchange) -> bool:
-    """In a served folder the file decides, if the caller may read it."""
+    """Whether the object exists. In a served folder the file decides, if the caller may read it."""
     if x.services.objects is not None and x.services.objects.is_watched:
         from bleepstore.s3.folder_requests import current_row
 

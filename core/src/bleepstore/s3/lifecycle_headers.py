@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def expiration_headers(x: Exchange, size: int, modified: int, tags: bytes | None) -> dict[str, str]:
-    """``x-amz-expiration`` for the object of a request, if a rule will delete it."""
+    """The header ``x-amz-expiration`` for the object of a request, if a rule will delete it."""
     rules = await _rules(x)
     if rules is None:
         return {}
@@ -31,7 +31,7 @@ async def expiration_headers(x: Exchange, size: int, modified: int, tags: bytes 
 
 
 async def abort_headers(x: Exchange, begun: int) -> dict[str, str]:
-    """When a rule aborts the multipart upload of a request, and which; ``begun`` in ms since 1970."""
+    """The headers that say which rule aborts the upload, and when. ``begun`` is in ms since 1970."""
     rules = await _rules(x)
     abort = rules and rules.upload_expiration(x.key or "", begun)
     if not abort:

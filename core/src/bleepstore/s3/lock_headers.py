@@ -1,4 +1,4 @@
-"""Headers about object lock in requests and replies, and the rights that they need.
+"""Headers about object lock in requests and replies, and the permissions that they need.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock-managing.html
 AWS requires ``Content-MD5`` or a checksum for a write with a lock. This server verifies the data without.

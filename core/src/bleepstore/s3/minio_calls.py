@@ -30,7 +30,10 @@ def is_minio_sdk(x: Exchange, *languages: str) -> bool:
 
 
 def drop_ignored_arguments(x: Exchange) -> None:
-    """Call it between authentication and authorization, so that policies judge what the request will do."""
+    """Remove the arguments that MinIO ignores.
+
+    Call it between authentication and authorization, so that policies judge what the request will do.
+    """
     if not follows_minio(x):
         return
     if x.query.get("versionId") == "":

@@ -1,6 +1,6 @@
 """Translates the writes of MinIO's bucket replication to those of :mod:`bleepstore.s3.replica_protocol`.
 
-So a version keeps its id and its time, and needs the same rights as a replica from another BleepStore.
+So a version keeps its id and its time, and needs the permissions of a replica from another BleepStore.
 Authority: the requests of MinIO's server, which ``test_replication_from_minio.py`` runs.
 """
 
@@ -70,7 +70,7 @@ def _version(x: Exchange) -> str | None:
 
 
 def _modified(x: Exchange) -> int:
-    """Milliseconds. Raises S3Error InvalidArgument."""
+    """The time of the source version, in milliseconds. Raises S3Error InvalidArgument."""
     text = x.headers.get(_MODIFIED, "")
     try:
         moment = datetime.fromisoformat(text)

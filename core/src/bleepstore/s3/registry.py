@@ -23,7 +23,7 @@ class ThirdParties(NamedTuple):
 
 
 class Registry(NamedTuple):
-    """It is in ``Services.shared``. Each function calls its hooks once, at its first call."""
+    """The results of hooks, kept in ``Services.shared``. Each function calls its hooks only once."""
 
     built_in_operations: Callable[[], Sequence[Operation]]
     listings: Callable[[], Sequence[ListingSpec]] = tuple

@@ -97,7 +97,7 @@ def identity_header(x: Exchange) -> dict[str, str]:
 
 
 async def status_header(x: Exchange, record: ObjectRecord) -> dict[str, str]:
-    """``x-amz-replication-status``, if the version has one."""
+    """The header ``x-amz-replication-status``, if the version has one."""
     reads = x.services.metadata.replication
     status = None if reads is None else await reads.status(x.loaded_bucket, record)
     return {} if status is None else {"x-amz-replication-status": status}

@@ -25,7 +25,7 @@ def is_version_id(version: str) -> bool:
 
 
 def check_version_id(version: str) -> None:
-    """Raises S3Error InvalidArgument for an invalid version id."""
+    """Check the form of a version id. Raises S3Error InvalidArgument."""
     if is_version_id(version):
         return
     message = "Invalid version id specified" if version else "Version id cannot be the empty string"

@@ -69,7 +69,7 @@ class _KeptAlive:
             return error_document(S3Error("InternalError"), x.raw_path, x.request_id, x.host_id)
 
     async def aclose(self) -> None:
-        """The task continues, even if the client has disconnected."""
+        """Let the task continue, even if the client has disconnected."""
         if not self._task.done():
             self._task.add_done_callback(_ignore)
 

@@ -118,7 +118,7 @@ def _bad_header(value: str) -> S3Error:
 
 
 def check_object_tags(pairs: list[Pair]) -> None:
-    """The rules for the tags of one object. Raises S3Error InvalidTag, BadRequest (too many)."""
+    """Check the tags of one object. Raises S3Error InvalidTag, BadRequest (too many)."""
     if len(pairs) > MAX_OBJECT_TAGS:
         raise S3Error("BadRequest", f"Object tags cannot be greater than {MAX_OBJECT_TAGS}")
     _check_pairs(pairs, "Your TagKey cannot be prefixed with aws:")
@@ -141,7 +141,7 @@ def _check_pairs(pairs: list[Pair], reserved: str) -> None:
 
 
 def _allowed(text: str) -> bool:
-    """Letters, digits and spaces of any script, and ``+ - = . _ : / @``."""
+    """Whether it has only letters, digits and spaces of any script, and ``+ - = . _ : / @``."""
     return all(c.isalnum() or c in _PUNCTUATION or _is_space(c) for c in text)
 
 

@@ -27,7 +27,7 @@ class Acceptor:
     def __init__(
         self, sockets: Sequence[socket.socket], adopt: Adopt, connections: Callable[[], int]
     ) -> None:
-        """``connections`` returns the number of open connections."""
+        """Watch the sockets. ``connections`` returns the number of open connections."""
         self._adopt = adopt
         self._connections = connections
         self._loop = asyncio.get_running_loop()

@@ -40,7 +40,7 @@ class Autoscaler:
     def __init__(
         self, settings: Settings, plugins: Plugins, sockets: Sequence[socket.socket], maximum: int
     ) -> None:
-        """``maximum``: number of processes, including this one."""
+        """Allow at most ``maximum`` processes, including this one."""
         self._settings = settings
         self._digest = code_digest(plugins)  # now, because an upgrade can replace the files later
         self._sockets = sockets

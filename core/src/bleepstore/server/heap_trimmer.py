@@ -29,8 +29,11 @@ MAX_FREE = 64 * 1024 * 1024
 """Maximum number of free bytes at the end of the heap. glibc returns more than that immediately."""
 LARGEST = 8 * 1024 * 1024
 """Bytes of the largest buffer that the heap keeps. glibc returns larger ones immediately."""
-M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
-"""The values are from malloc.h."""
+
+# Parameters of mallopt, from malloc.h
+M_TRIM_THRESHOLD = -1
+M_MMAP_THRESHOLD = -3
+M_ARENA_MAX = -8
 
 
 class HeapTrimmer:

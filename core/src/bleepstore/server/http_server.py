@@ -122,7 +122,7 @@ class HttpServer:
     def __init__(
         self, app: App, settings: Settings, ready: Callable[[], None], exit_timeout: float | None
     ) -> None:
-        """Raises StartFailed if the certificate cannot be loaded."""
+        """Configure uvicorn. Raises StartFailed if the certificate cannot be loaded."""
         self._tls = _tls_context(settings)
         self._state = state = ServerState(settings)
         self._uvicorn = UvicornServer(

@@ -32,7 +32,7 @@ CONFIRMATIONS = 2
 
 
 def loop_time(pid: int) -> float | None:
-    """Seconds in which the first thread of a process had work, or ``None`` if unknown."""
+    """The seconds in which the first thread of a process had work, or ``None`` if unknown."""
     thread = Path(f"/proc/{pid}/task/{pid}")
     with contextlib.suppress(OSError, ValueError):
         running, waiting, _ = (thread / "schedstat").read_text().split()
@@ -50,7 +50,7 @@ class Rebalancer:
     def __init__(
         self, others: Callable[[], Iterable[int]], used: Callable[[int], float | None] = loop_time
     ) -> None:
-        """``others`` returns the pids of the other processes. ``used``: as :func:`loop_time`."""
+        """Compare this process with the pids that ``others`` returns. ``used`` is like :func:`loop_time`."""
         self._others = others
         self._used = used
         self._before: dict[int, float] = {}

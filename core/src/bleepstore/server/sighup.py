@@ -22,7 +22,7 @@ class HangUp:
     """Create this before a handler for SIGHUP is installed: it checks whether the signal is ignored."""
 
     def __init__(self, settings: Settings, configured: Callable[[], Settings]) -> None:
-        """``configured`` reads the configuration again. It may raise, with one line for the log."""
+        # ``configured`` reads the configuration again. It may raise, with one line for the log.
         self._settings = settings
         self._configured = configured
         self.ends = system.ends_at_hang_up()

@@ -82,7 +82,7 @@ def run(
 
 
 def _can_have_workers(settings: Settings) -> bool:
-    """Workers find each other by locks. If these do not work, the server reports a problem."""
+    # Workers find each other by locks. If these do not work, the server reports a problem.
     if settings.server.workers == 1 or not system.HAS_WORKERS:
         return False
     return all(map(has_working_locks, store_folders(settings)))

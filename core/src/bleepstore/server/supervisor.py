@@ -70,7 +70,7 @@ class Supervisor:
         hang_up: HangUp,
         console: Sequence[socket.socket] = (),
     ) -> None:
-        """``ready`` is called when all workers answer requests."""
+        """Prepare for ``count`` workers. ``ready`` is called when all workers answer requests."""
         self._settings = settings
         self._plugins = plugins
         self._digest = code_digest(plugins) if sys.platform == "darwin" else None

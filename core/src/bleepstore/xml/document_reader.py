@@ -69,7 +69,7 @@ async def read_in_turns(
 
 
 def malformed() -> S3Error:
-    """The document is not valid XML, or not valid for the operation."""
+    """The error for a document that is not valid XML, or not valid for the operation."""
     return S3Error("MalformedXML")
 
 
@@ -174,7 +174,7 @@ class _Reader:
             raise malformed()
 
     def start(self, tag: str, attributes: list[str]) -> None:
-        """``attributes``: names and values, alternately."""
+        """Open an element. ``attributes`` has names and values, alternately."""
         if len(self._stack) + self._skipping >= MAX_DEPTH or len(attributes) > 2 * MAX_ATTRIBUTES:
             raise malformed()
         namespace, _, name = tag.rpartition("}")

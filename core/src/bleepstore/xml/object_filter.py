@@ -15,7 +15,7 @@ MAX_TAGS = 10
 
 @lru_cache(maxsize=16)
 def _pairs(tags: str) -> frozenset[tuple[str, str]]:
-    """The result is cached, because a thousand filters can ask for the tags of one object."""
+    # The result is cached, because a thousand filters can ask for the tags of one object.
     first = islice(filter(None, tags.split("&")), MAX_TAGS)
     return frozenset(parse_qsl("&".join(first), keep_blank_values=True))
 
@@ -32,7 +32,7 @@ class ObjectFilter:
         self.tags = frozenset((tag.key or "", tag.value or "") for tag in tags)
 
     def has_tags(self, tags: str) -> bool:
-        """``tags``: in the form of the header ``x-amz-tagging``, in which they are stored too."""
+        """Whether ``tags`` include those of the filter. They have the stored form of ``x-amz-tagging``."""
         return not self.tags or self.tags <= _pairs(tags)
 
 

@@ -17,7 +17,7 @@ from bleepstore.xml.shapes import LocationConstraint
 
 
 async def delete_bucket(x: Exchange) -> Reply:
-    """Fails if the bucket contains objects. Pending multipart uploads are deleted with the bucket."""
+    """Delete a bucket with its pending multipart uploads. Fails if it contains objects."""
     command = DeleteBucket(id=x.services.new_id(), at=x.now, bucket=x.loaded_bucket.id)
     try:
         await x.services.objects.delete_bucket(x.loaded_bucket, command)

@@ -17,7 +17,7 @@ async def get_bucket_acl(x: Exchange) -> Reply:
 
 
 async def put_bucket_acl(x: Exchange) -> Reply:
-    """The ACL is a canned ACL, grants in headers, or a document."""
+    """Set the ACL from a canned ACL, grants in headers, or a document."""
     await reject_disabled_acls(x)
     body = await read_body(x)
     await put_bucket_document(x, "acl", await requested_acl(x, body))

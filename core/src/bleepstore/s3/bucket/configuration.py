@@ -73,7 +73,7 @@ class Configuration(HashableValue):
         return await x.services.metadata.bucket_document(x.loaded_bucket.id, self.name)
 
     async def get(self, x: Exchange) -> Reply:
-        """Raises S3Error with the code in ``absent``."""
+        """Return the configuration. Raises S3Error with the code in ``absent``."""
         stored = await self.stored(x)
         content = stored if self.show is None else self.show(x, stored)
         if content is None:
@@ -92,14 +92,14 @@ class Configuration(HashableValue):
         return await xml.read_in_turns(self.shape, text, self.skipped, self.extensions)
 
     async def put(self, x: Exchange) -> Reply:
-        """Raises the errors of ``read`` and ``check``."""
+        """Check and store the configuration. Raises the errors of ``read`` and ``check``."""
         validated = await self.check(x, await self.read(x))
         stored = validated if validated is None or isinstance(validated, bytes) else xml.write(validated)
         await put_bucket_document(x, self.name, stored)
         return Reply(status=self.put_status)
 
     async def delete(self, x: Exchange) -> Reply:
-        """The status is 204 even if there was no document."""
+        """Delete the configuration. The status is 204 even if there was no document."""
         await put_bucket_document(x, self.name, None)
         if follows_minio(x) and x.operation.name == "DeleteBucketReplication":
             return Reply(status=200)  # minio-go takes 204 for an error

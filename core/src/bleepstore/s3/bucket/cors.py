@@ -29,7 +29,7 @@ async def _check_all(x: Exchange, configuration: CORSConfiguration) -> CORSConfi
 
 
 def _check(rule: CORSRule) -> None:
-    """Raises S3Error MalformedXML, InvalidRequest for a rule that AWS would refuse."""
+    """Refuse a rule that AWS would refuse. Raises S3Error MalformedXML, InvalidRequest."""
     if not rule.allowed_methods or not rule.allowed_origins or len(rule.id or "") > MAX_ID_LENGTH:
         raise S3Error("MalformedXML")
     if rule.max_age_seconds is not None and not 0 <= rule.max_age_seconds < 1 << 31:

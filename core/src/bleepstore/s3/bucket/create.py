@@ -62,7 +62,7 @@ _SIGNED_REGION = re.compile(r"/[0-9]{8}/([a-z-]{1,32}-[0-9]{1,2})/s3/aws4_reques
 
 
 async def create_bucket(x: Exchange) -> Reply:
-    """A request can contain a location constraint, tags, an ACL, ownership and object lock."""
+    """Create a bucket, optionally with a location constraint, tags, an ACL, ownership and object lock."""
     account = x.identity.account
     name = x.bucket_name
     if account is None or name is None:
@@ -123,7 +123,7 @@ async def _create(x: Exchange, command: CreateBucket) -> None:
 
 
 async def _create_again(x: Exchange, command: CreateBucket, bucket: BucketRecord) -> None:
-    """The bucket exists. In us-east-1 a request of its owner succeeds and resets the ACL, as on AWS.
+    """Answer for an existing bucket. In us-east-1 its owner succeeds and resets the ACL, as on AWS.
 
     A request for object lock fails if the bucket has none, because the client would rely on it. If the
     request contains no ACL and the client has no right to change it, the ACL stays unchanged.

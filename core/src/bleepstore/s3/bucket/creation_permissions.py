@@ -1,4 +1,4 @@
-"""The rights that CreateBucket needs for settings in its headers and body, besides ``s3:CreateBucket``.
+"""The permissions that CreateBucket needs for settings in its headers and body, besides ``s3:CreateBucket``.
 
 Authority: "Permissions" and ``Tags`` in
 https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html

@@ -75,7 +75,7 @@ class IdentifiedConfigurations(HashableValue):
         return Reply()
 
     async def get(self, x: Exchange) -> Reply:
-        """Raises S3Error NoSuchConfiguration."""
+        """Return the configuration with the requested id. Raises S3Error NoSuchConfiguration."""
         text = load(await self._stored(x)).get(_requested_id(x))
         if text is None:
             raise _unknown(x)
@@ -99,7 +99,7 @@ class IdentifiedConfigurations(HashableValue):
         )
 
     async def delete(self, x: Exchange) -> Reply:
-        """Raises S3Error NoSuchConfiguration."""
+        """Delete the configuration with the requested id. Raises S3Error NoSuchConfiguration."""
         await self._change(x, _requested_id(x), None)
         return Reply(status=204)
 

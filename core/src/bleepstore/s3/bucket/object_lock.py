@@ -26,7 +26,10 @@ AT_CREATION = "x-amz-bucket-object-lock-enabled"
 
 
 async def _check(x: Exchange, requested: shapes.ObjectLockConfiguration) -> bytes:
-    """Raises S3Error MalformedXML, InvalidArgument, NotImplemented (event holds)."""
+    """Check the configuration, and return its stored form.
+
+    Raises S3Error MalformedXML, InvalidArgument, NotImplemented (event holds).
+    """
     if requested.object_lock_enabled != "Enabled":
         raise S3Error("MalformedXML")
     if requested.rule is None:

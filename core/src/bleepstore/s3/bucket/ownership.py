@@ -24,7 +24,7 @@ async def _check(x: Exchange, controls: OwnershipControls) -> bytes:
 
 
 def check_available(x: Exchange, ownership: str) -> None:
-    """Raises S3Error NotImplemented if ``ownership`` needs ACLs and the operator has disabled them."""
+    """Refuse an ownership that needs ACLs if they are disabled. Raises S3Error NotImplemented."""
     if are_acls_disabled(x.services) and ownership != ENFORCED:
         raise S3Error("NotImplemented", f"ACLs are disabled on this server: {ownership} is not available.")
 

@@ -80,7 +80,10 @@ def _shapes(tags: Mapping[str, str]) -> tuple[Tag, ...]:
 
 
 async def _authorize(x: Exchange) -> None:
-    """Raises S3Error AccessDenied. The right to read the tags through S3 is also valid here."""
+    """Authorize the request.
+
+    The permission to read the tags through S3 is also valid here. Raises S3Error AccessDenied.
+    """
     if x.operation.name == "ListTagsForResource":
         access = Access(identity=x.identity, permission=x.operation.permission, bucket=x.bucket, exchange=x)
         if await decide(access) is Decision.ABSTAIN:

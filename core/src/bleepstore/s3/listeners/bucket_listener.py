@@ -123,7 +123,9 @@ class BucketListener:
 
     async def read(self, seconds: float) -> Sequence[Event] | None:
         await self._wait_for_tls_client()
-        self._sending_since, deadline, batch = None, monotonic() + seconds, self._batch
+        self._sending_since = None
+        deadline = monotonic() + seconds
+        batch = self._batch
         self._notice_disconnect()
         if not batch:
             self._listeners.limit.release(self)
@@ -155,43 +157,46 @@ class BucketListener:
                 return ()
         await next_turn()  # many listeners wake up together
         events = await feed.events_after(self.cursor) if self.cursor < feed.last else ()
-        room = self._listeners.limit.reserve(self)
-        wanted, end = self._select(events or (), room)
-        is_lost, events = events is None, ()  # the rest of the page must not stay in memory
-        await self._authorize()  # after the read, so that no event is newer than the rights
+        capacity = self._listeners.limit.reserve(self)
+        wanted, end = self._select(events or (), capacity)
+        is_lost = events is None
+        events = ()  # the rest of the page must not stay in memory
+        await self._authorize()  # after the read, so that no event is newer than the permissions
         if is_lost:
             self.end("events were deleted before it read them")
             return ()
-        batch = await visible_events(x, list(wanted.values()), room)
+        batch = await visible_events(x, list(wanted.values()), capacity)
         self.cursor = end if batch.examined == len(wanted) else list(wanted)[batch.examined - 1]
         self._listeners.limit.hold(self, batch.size)
         return batch.events
 
-    def _select(self, events: Sequence[Event], room: int) -> tuple[dict[int, Event], int]:
-        """The wanted events by number, until they exceed ``room`` bytes, and the last number examined."""
+    def _select(self, events: Sequence[Event], capacity: int) -> tuple[dict[int, Event], int]:
+        """The wanted events by number, until they exceed ``capacity`` bytes, and the last number seen."""
         wanted = {}
         number = self.cursor
         for event in events:
             number += 1
             if event.key.startswith(self._prefix) and (self._wants is None or self._wants(event)):
                 wanted[number] = event
-                if (room := room - event_size(event)) < 0:
+                capacity -= event_size(event)
+                if capacity < 0:
                     break
         return wanted, number
 
     async def _authorize(self) -> None:
-        """Raises S3Error."""
+        """Check that the client may still listen. Raises S3Error."""
         x = self._x
         if x.services.metadata.is_cut_off:
             raise S3Error("ServiceUnavailable")
-        x.now, self._authorized_at = x.services.clock(), monotonic()
+        x.now = x.services.clock()
+        self._authorized_at = monotonic()
         if has_url_expired(x) and not clock_offset(x):  # other replies continue, but this one would never end
             raise access_denied("the presigned URL has expired")
         await authorize_again(x)
         await self._check_scope()
 
     async def _check_scope(self) -> None:
-        """Raises S3Error."""
+        """Check that the client may see the bucket and prefix, or all buckets. Raises S3Error."""
         x = self._x
         account = self._x.identity.account
         if x.bucket is None:
@@ -220,7 +225,7 @@ class BucketListener:
             sender.flow.limit_buffers(size)
 
     async def _wait_for_tls_client(self) -> None:
-        """The buffer below TLS cannot be limited, so nothing is written while the socket is full."""
+        """Wait while the socket of a TLS connection is full, because the buffer below TLS has no limit."""
         sender = self._x.sender
         backoff = Backoff(*FULL_SOCKET_DELAYS)
         if isinstance(sender, RequestCycle) and sender.tls is not None:
@@ -228,7 +233,7 @@ class BucketListener:
                 await asyncio.sleep(backoff.next_delay())
 
     def _notice_disconnect(self) -> None:
-        """Another ASGI server may accept data for a closed connection without an error."""
+        """Watch for a disconnect: another ASGI server may silently accept data for a closed connection."""
         body = self._x.body
         if self._x.sender is None and self._disconnect is None and isinstance(body, RequestBody):
             self._sender = asyncio.current_task()
@@ -260,7 +265,8 @@ class BucketListener:
     def end(self, cause: str = "") -> None:
         if self._has_ended:
             return
-        self._has_ended, x = True, self._x
+        self._has_ended = True
+        x = self._x
         if cause:
             place = f"bucket {x.bucket_name}" if x.bucket_name else "all buckets"
             log.info("dropped a listener of %s, request %s: %s", place, x.request_id, cause)

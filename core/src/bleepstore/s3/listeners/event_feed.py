@@ -22,7 +22,7 @@ from bleepstore.s3.error_replies import FAULTS
 POLL_INTERVAL = 0.1
 """Seconds between two checks for new events."""
 SUPERVISE_INTERVAL = 1.0
-"""Seconds between two checks of the connection and the rights of each listener."""
+"""Seconds between two checks of the connection and the permissions of each listener."""
 RENEW_INTERVAL = 10.0
 """Seconds between two renewals of the lease. Each also deletes the events that were read."""
 LEASE = 60_000
@@ -92,7 +92,10 @@ class FeedTimer:
 
 
 class EventFeed:
-    """It ends when its last listener has left, and cannot be used again."""
+    """Reads events once for all its listeners.
+
+    It ends when its last listener has left, and cannot be used again.
+    """
 
     def __init__(
         self, services: Services, reads: WatchReads, bucket: int, pages: Pages, timer: FeedTimer
@@ -147,7 +150,7 @@ class EventFeed:
             listener.supervise()
 
     async def wait_until_released(self) -> None:
-        """If the last listener has left, wait until the lease has ended."""
+        """Wait until the lease has ended, if the last listener has left."""
         if self._task is not None and not self._listeners:
             await asyncio.wait((self._task,), timeout=RELEASE_TIMEOUT)
 

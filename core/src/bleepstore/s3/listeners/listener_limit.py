@@ -41,7 +41,7 @@ class ListenerLimit:
         self._bytes = Counter[Holder]()
 
     def add(self, listener: LimitedListener, holder: Holder) -> None:
-        """Raises S3Error SlowDown."""
+        """Admit a listener. At the limit, end one of the user who has the most. Raises S3Error SlowDown."""
         if len(self._holders) >= MAX_LISTENERS:
             yielding = yielding_holder({key: len(held) for key, held in self._by_holder.items()}, holder)
             if yielding is None:
@@ -82,7 +82,7 @@ class ListenerLimit:
             self._oldest(largest_holder(self._bytes)).abort(cause)
 
     def release(self, listener: LimitedListener) -> None:
-        """The listener has no batch any more."""
+        """Stop counting the batch of a listener."""
         if (size := self._batches.pop(listener, None)) is not None:
             self._bytes[self._holders[listener]] -= size
 

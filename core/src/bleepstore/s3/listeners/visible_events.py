@@ -34,8 +34,10 @@ WatchedEvent: TypeAlias = tuple[BucketRecord, Event]
 _NOTIFY = Permission(action="s3:PutBucketNotification", right=AclRight.OWNER, on=Scope.BUCKET)
 _LIST_BUCKETS = Permission(action="s3:ListAllMyBuckets", right=AclRight.SIGNED, on=Scope.SERVICE)
 _WITHOUT_OBJECT = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:", "s3:Bucket")
-_MESSAGE_BYTES, _HEADER_BYTES = 1000, 50
-"""Estimated sizes without the texts that clients choose."""
+_MESSAGE_BYTES = 1000
+"""Estimated size of a message, without the texts that clients choose."""
+_HEADER_BYTES = 50
+"""Estimated size of a header in a message, without these texts."""
 
 
 class Batch:
@@ -74,17 +76,17 @@ def event_size(event: Event) -> int:
     return _MESSAGE_BYTES + _HEADER_BYTES * len(headers) + len(json.dumps("".join(texts)))
 
 
-async def visible_events(x: Exchange, events: Sequence[Event], room: int) -> Batch:
+async def visible_events(x: Exchange, events: Sequence[Event], capacity: int) -> Batch:
     """The first events as the caller of ``x`` may see them. Without ``x.bucket``, they are of any bucket.
 
-    The batch ends with the event that exceeds ``room`` bytes.
+    The batch ends with the event that exceeds ``capacity`` bytes.
     """
     batch = Batch()
     of_bucket = copy(x)
     with_writer = False
     is_allowed: bool | None = None
     async for event in in_turns(events):
-        if batch.size > room:
+        if batch.size > capacity:
             break
         batch.examined += 1
         bucket = x.bucket or await _bucket_of(x, event)
@@ -103,7 +105,7 @@ async def visible_events(x: Exchange, events: Sequence[Event], room: int) -> Bat
 
 
 async def _bucket_of(x: Exchange, event: Event) -> BucketRecord | None:
-    """``None`` for an object of a deleted bucket, whose policy is not known any more."""
+    """The bucket of an event; ``None`` for an object of a deleted bucket, whose policy is unknown."""
     bucket = await x.services.metadata.bucket(event.bucket)
     if bucket is not None and bucket.id <= event.seq:  # the id is the seq of its creation
         return bucket
@@ -139,7 +141,10 @@ async def _reduced(x: Exchange, event: Event, *, with_writer: bool) -> Event:
 
 
 async def _readable_headers(x: Exchange, event: Event) -> tuple[tuple[str, str], ...] | None:
-    """``None`` also if the version is gone: the right to read may depend on its ACL and tags."""
+    """The headers of the event's version, or ``None`` if the client may not read them.
+
+    A deleted version counts as unreadable, because the permission may depend on its ACL and tags.
+    """
     metadata = x.services.metadata
     version = None
     bucket, record = await metadata.object(event.bucket, event.key, None)

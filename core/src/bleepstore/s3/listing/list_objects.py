@@ -41,7 +41,10 @@ _ONLY_IN_V2 = "only supported in REST.GET.BUCKET with list-type=2"
 
 
 async def list_objects(x: Exchange) -> Reply:
-    """The first version. Pages are continued with ``marker``. ``NextMarker`` requires a delimiter."""
+    """Answer the first version of ListObjects.
+
+    Pages are continued with ``marker``. ``NextMarker`` requires a delimiter.
+    """
     _refuse_parameter(x, "start-after", f"startAfter {_ONLY_IN_V2}")
     _refuse_parameter(x, "continuation-token", f"continuation-token {_ONLY_IN_V2}")
     marker = x.query.get("marker", "")
@@ -59,7 +62,10 @@ async def list_objects(x: Exchange) -> Reply:
 
 
 async def list_objects_v2(x: Exchange) -> Reply:
-    """Pages are continued with ``continuation-token``. The first page can begin at ``start-after``."""
+    """List a page of objects.
+
+    Pages are continued with ``continuation-token``. The first page can begin at ``start-after``.
+    """
     _refuse_parameter(x, "marker", "Marker unsupported with REST.GET.BUCKET in list-type=2")
     query = x.query
     write = name_writer(x.query)

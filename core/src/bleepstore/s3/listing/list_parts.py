@@ -20,7 +20,7 @@ from bleepstore.xml.shapes import ListPartsResult, Part
 
 
 async def list_parts(x: Exchange) -> Reply:
-    """Pages are continued with ``part-number-marker``."""
+    """List the parts of an upload. Pages are continued with ``part-number-marker``."""
     upload = pending_upload(x)
     key_of_upload(x, upload, required=False)
     limit = page_size(x.query, "max-parts")

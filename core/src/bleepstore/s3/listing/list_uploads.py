@@ -14,7 +14,7 @@ from bleepstore.xml.shapes import ListMultipartUploadsResult, MultipartUpload
 
 
 async def list_multipart_uploads(x: Exchange) -> Reply:
-    """Pages are continued with ``key-marker`` and ``upload-id-marker``."""
+    """List the pending uploads. Pages are continued with ``key-marker`` and ``upload-id-marker``."""
     query = x.query
     write = name_writer(query, str)  # the document stays well-formed
     limit = page_size(query, "max-uploads")

@@ -3,7 +3,7 @@
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html
 In a bucket that never had versioning, each key has one version ``null``, which is the latest. So cleanup
 scripts that delete all listed versions also work there. They delete the versions of a page before they
-request the next one, so the markers of a page are valid also if their version no longer exists.
+request the next one, so the markers of a page are valid even if their version no longer exists.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ EXACT_TIMES = "x-bleepstore-exact-times"
 
 
 async def list_object_versions(x: Exchange) -> Reply:
-    """Pages are continued with ``key-marker`` and ``version-id-marker``."""
+    """List versions and delete markers. Pages are continued with ``key-marker`` and ``version-id-marker``."""
     write = name_writer(x.query)
     key_marker = x.query.get("key-marker", "")
     version_marker = x.query.get("version-id-marker", "")

@@ -35,7 +35,7 @@ async def detail_elements(
 
 
 async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDetails | None:
-    """``None`` for a delete marker, and for an object that was replaced after it was listed."""
+    """The details of an entry; ``None`` for a delete marker, or if it was replaced after it was listed."""
     listed_bucket = x.loaded_bucket
     version = (entry.version or NULL_VERSION) if isinstance(entry, VersionEntry) else None
     bucket, record = await x.services.metadata.object(listed_bucket.name, entry.key, version)
@@ -67,7 +67,7 @@ async def _headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
 
 
 def _as_text(value: str) -> str:
-    """Headers are stored as latin-1, but most clients mean UTF-8."""
+    """Decode a header as UTF-8 if possible. Headers are stored as latin-1, but most clients mean UTF-8."""
     try:
         return value.encode("latin-1").decode()
     except UnicodeError:
@@ -75,7 +75,10 @@ def _as_text(value: str) -> str:
 
 
 def _xml(elements: Mapping[str, str | Mapping[str, str]]) -> str:
-    """Clients choose the names of user metadata, and one invalid name would make the page unreadable."""
+    """Write the elements whose names are valid in XML.
+
+    Clients choose the names of user metadata, and one invalid name would make the page unreadable.
+    """
     return "".join(
         f"<{name}>{escape(content) if isinstance(content, str) else _xml(content)}</{name}>"
         for name, content in elements.items()

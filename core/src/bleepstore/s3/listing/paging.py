@@ -91,7 +91,7 @@ def read_token(query: Mapping[str, str]) -> str | None:
 
 
 def owner_element(x: Exchange, canonical_id: str) -> Owner:
-    """Accounts that were removed from the configuration have no name."""
+    """The Owner element of an account. Accounts that were removed from the configuration have no name."""
     account = x.services.accounts.by_id(canonical_id)
     return Owner(id=canonical_id, display_name=account.display_name if account else None)
 

@@ -71,7 +71,7 @@ async def _copy(
     else:
         attributes = _copied_attributes(x, record)
     attributes = replace(attributes, encryption=encryption)
-    # A copy of a specific version onto its own key restores that version, also if it is the latest.
+    # A copy of a specific version onto its own key restores that version, even if it is the latest.
     if record.bucket == bucket.id and record.key == x.key and not replaced and source.version is None:
         if follows_minio(x) and _replaces(x, "x-amz-tagging-directive"):
             # At MinIO, new tags are enough of a change, and the object keeps its storage class.
@@ -132,7 +132,7 @@ async def _copy(
 
 
 async def _requested(x: Exchange, source: CopySource) -> tuple[str, bytes | None, bytes | None, Lock | None]:
-    """Owner, ACL, tags and lock of the copy. Raises S3Error, also if the client may not set them."""
+    """Owner, ACL, tags and lock of the copy. Raises S3Error if they are invalid or not permitted."""
     tags = await _tags(x, source)
     owner, acl = await owner_and_acl(x)
     return owner, acl, tags, await lock_from_headers(x)
@@ -184,7 +184,7 @@ def _copied_attributes(x: Exchange, record: ObjectRecord) -> Attributes:
 
 
 def _check_self_copy(x: Exchange, record: ObjectRecord, attributes: Attributes) -> None:
-    """Raises S3Error InvalidRequest for a copy onto itself that changes nothing."""
+    """Refuse a copy onto itself that changes nothing. Raises S3Error InvalidRequest."""
     moved = attributes.storage_class != record.properties.attributes.storage_class
     if moved and ("x-amz-storage-class" in x.headers or default_class(x) != "STANDARD"):
         return

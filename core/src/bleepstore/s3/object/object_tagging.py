@@ -17,7 +17,7 @@ from bleepstore.xml.shapes import Tagging
 
 
 async def get_object_tagging(x: Exchange) -> Reply:
-    """An object without tags gets status 200 and an empty set."""
+    """Return the tags. An object without tags gets status 200 and an empty set."""
     return _versioned(x, document(tagging(x.loaded_object.properties.tags)))
 
 
@@ -37,7 +37,7 @@ async def put_object_tagging(x: Exchange) -> Reply:
 
 
 async def _add_tags(x: Exchange, added: bytes | None) -> Reply:
-    """It needs the rights of a client that reads the tags, and writes them back with the added ones."""
+    """Add tags. The client needs the permissions to read the tags, and to write the combined set."""
 
     async def all_tags() -> bytes | None:
         if not await may_read_tags(x, x.loaded_object, x.bucket, x.query.get("versionId")):

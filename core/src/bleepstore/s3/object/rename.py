@@ -115,7 +115,10 @@ def _digest(*values: object) -> bytes:
 
 
 def _condition(x: Exchange, prefix: str) -> RenameCondition:
-    """Raises S3Error InvalidArgument: if an invalid condition were ignored, an object could be lost."""
+    """Parse the conditions in the headers with this prefix.
+
+    Raises S3Error InvalidArgument: if an invalid condition were ignored, an object could be lost.
+    """
 
     def tags(name: str) -> tuple[str, ...] | None:
         value = x.headers.get(prefix + name)

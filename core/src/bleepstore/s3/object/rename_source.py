@@ -26,7 +26,10 @@ EXACT = "x-amz-bleepstore-exact-source"
 
 
 async def find_source(x: Exchange) -> ObjectRecord:
-    """Raises S3Error NoSuchKey, AccessDenied, InvalidArgument, InvalidRequest, KeyTooLongError."""
+    """Find the object to rename.
+
+    Raises S3Error NoSuchKey, AccessDenied, InvalidArgument, InvalidRequest, KeyTooLongError.
+    """
     header = x.headers[SOURCE_HEADER]
     bucket = x.loaded_bucket.name
     is_exact = x.headers.get(EXACT) == "true"
@@ -53,13 +56,16 @@ async def find_source(x: Exchange) -> ObjectRecord:
 
 
 async def refresh_destination(x: Exchange) -> None:
-    """In a served folder, the conditions must see the file that the destination has now."""
+    """Update the destination's row in a served folder, so that the conditions see its current file."""
     if x.services.objects.is_watched:
         await _current_row(x, x.key or "", None)
 
 
 async def _current_row(x: Exchange, key: str, permission: Permission | None) -> ObjectRecord | None:
-    """A served folder compares the row with its file, if the caller has ``permission`` or needs none."""
+    """The row of a key.
+
+    A served folder compares the row with its file, if the caller has ``permission`` or needs none.
+    """
     if not x.services.objects.is_watched:
         return (await x.services.metadata.object(x.loaded_bucket.name, key))[1]
     from bleepstore.s3.folder_requests import current_row
@@ -73,7 +79,7 @@ def _readings(text: str, bucket: str) -> list[str]:
 
 
 async def _reject_other_sources(x: Exchange, texts: list[str]) -> None:
-    """Raises S3Error for a version, and for an object in another bucket that the client may read."""
+    """Refuse a version, and an object in another bucket that the client may read. Raises S3Error."""
     if "?versionId=" in texts[0]:
         message = "Only the latest version can be renamed. Use CopyObject for an older version."
         raise invalid_argument(message, SOURCE_HEADER, texts[0])
@@ -91,7 +97,7 @@ DELETE_SOURCE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Sc
 
 
 async def authorize_rename(x: Exchange, source: ObjectRecord) -> bool:
-    """A rename needs the rights of a copy with the same result, and of deleting the source.
+    """Check the permissions for a copy with the same result, and for deleting the source.
 
     Returns whether annotations were authorized. Raises S3Error AccessDenied.
     """

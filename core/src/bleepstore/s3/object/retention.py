@@ -22,7 +22,7 @@ from bleepstore.xml.shapes import Retention
 
 
 async def get_object_retention(x: Exchange) -> Reply:
-    """A retention that has ended is still returned."""
+    """Return the retention, even if it has ended."""
     check_bucket(x)
     lock = await x.services.metadata.lock(x.loaded_object)
     if lock is None or lock.mode is None or lock.until is None:
@@ -31,7 +31,7 @@ async def get_object_retention(x: Exchange) -> Reply:
 
 
 async def put_object_retention(x: Exchange) -> Reply:
-    """An empty document removes the retention."""
+    """Set the retention. An empty document removes it."""
     check_bucket(x)
     requested = await read_document(x, Retention, digest=True, skipped=())
     if requested.event_hold is not None or requested.event_hold_duration is not None:
@@ -69,6 +69,6 @@ async def put_object_retention(x: Exchange) -> Reply:
 
 
 def check_bucket(x: Exchange) -> None:
-    """Raises S3Error InvalidRequest if the bucket has no object lock."""
+    """Check that the bucket has object lock. Raises S3Error InvalidRequest."""
     if not is_locked(x):
         raise S3Error("InvalidRequest", "Bucket is missing Object Lock Configuration")

@@ -77,7 +77,7 @@ def _check_source(x: Exchange, record: ObjectRecord) -> str | None:
 
 
 async def _check_lock(x: Exchange, record: ObjectRecord) -> None:
-    """A client must not destroy a locked version by encrypting it with a KMS key that it then deletes."""
+    """Refuse a locked version: a client could encrypt it with a KMS key, and then delete that key."""
     lock = await x.services.metadata.lock(record)
     if lock is not None and (lock.hold or (lock.until or 0) > x.services.clock()):
         message = "The encryption type for the specified object can't be updated because that object is "

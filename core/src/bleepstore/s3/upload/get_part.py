@@ -60,7 +60,7 @@ async def get_part(x: Exchange) -> Reply:
 
 
 def _check_request(x: Exchange) -> None:
-    """Raises S3Error InvalidArgument."""
+    """Refuse a version id and encryption headers. Raises S3Error InvalidArgument."""
     if "versionId" in x.query:
         message = "GetPart does not accept a version id: the upload id selects the version."
         raise invalid_argument(message, "versionId", x.query["versionId"])
@@ -71,7 +71,7 @@ def _check_request(x: Exchange) -> None:
 
 
 async def _reply(x: Exchange, upload: UploadRecord, number: int) -> Reply:
-    """Raises S3Error, and one of CHANGED if the loaded records are outdated."""
+    """The reply with the part. Raises S3Error, and one of CHANGED if the loaded records are outdated."""
     record = x.object
     attributes = (record or upload).properties.attributes
     if attributes.encryption is not None and attributes.encryption.algorithm == SSE_C:
@@ -105,7 +105,7 @@ async def _unfinished_part(x: Exchange, upload: UploadRecord, number: int) -> tu
         stored = await metadata.part_segments(upload.segments, number)
     except NotImplementedError:
         raise _not_before_completion("metadata engine") from None
-    # A completion changes the numbers of the parts, and the rights that a reader needs.
+    # A completion changes the numbers of the parts, and the permissions that a reader needs.
     _, current = await metadata.upload(x.loaded_bucket.name, upload.key, upload.id)
     if current is None or current.completed is not None:
         raise BlobMissing(upload.key)
@@ -120,7 +120,7 @@ async def _completed_part(
     metadata = x.services.metadata
     storage_class = record.properties.attributes.storage_class
     if storage_class in ARCHIVE_CLASSES and x.services.settings.storage.cold_classes == "archive":
-        raise S3Error("InvalidObjectState", StorageClass=storage_class)  # also if it is restored
+        raise S3Error("InvalidObjectState", StorageClass=storage_class)  # even if it is restored
     if metadata.iam_seq is None or record.segments is None:
         message = "The metadata engine of this server does not keep the part numbers of a completed upload."
         raise S3Error("NotImplemented", f"{message} Use GetObject instead.")

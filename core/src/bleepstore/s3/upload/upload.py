@@ -29,7 +29,10 @@ from bleepstore.xml.shapes import InitiateMultipartUploadResult
 
 
 async def create_multipart_upload(x: Exchange) -> Reply:
-    """The upload gets all properties of the future object, such as its ACL, tags and lock."""
+    """Begin an upload.
+
+    The upload gets all properties of the future object, such as its ACL, tags and lock.
+    """
     assert x.key is not None
     bucket = x.loaded_bucket
     reject_unsupported_headers(x.headers, x.services.settings)
