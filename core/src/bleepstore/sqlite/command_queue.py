@@ -1,10 +1,15 @@
-"""The queue of commands, in the order in which all processes submitted them.
+"""The queue in which the commands of all processes wait for the writer, in the order of their submission.
 
-The later of two writes of a key wins, even if this process was paused and then read them in the wrong
-order. A command that arrives after newer ones were passed on is refused. The size of the queue is limited.
-
-If more commands wait than a group takes, accounts take turns. The commands of each account keep their order.
+A *job* is a queued command. It is *pending* until it joins a *group*, which a subclass applies as a batch.
+It is then *under way* until its caller gets the answer. A new command is refused if the queue is full or
+stopped, if the writer has set a ``refusal``, or if it arrives too late (``OVERTAKEN``).
 """
+
+# The order is that of submission, not of arrival. So the later of two writes of a key wins, even if this
+# process was paused and then received them from other processes in the wrong order.
+#
+# If more commands wait than a group takes, accounts take turns, so that a busy account cannot starve the
+# others. The commands of each account keep their order.
 
 from __future__ import annotations
 
@@ -26,8 +31,8 @@ from bleepstore.shares import ACCOUNT
 QUEUE_BYTES = 64 * 1024 * 1024
 """Maximum size of the waiting commands, by :func:`weight`."""
 SPARE_SHARE = 16
-"""If the queue is full, an account with less than one part in this many can still add commands, up to twice
-the maximum size."""
+"""A full queue still accepts a command if its account then has at most 1/SPARE_SHARE of the maximum size. So
+one account cannot lock out the others. At twice the maximum size, the queue refuses all commands."""
 MIN_FOR_TURNS = 64
 """Number of pending commands from which accounts take turns."""
 GROUP = 512
@@ -35,6 +40,10 @@ GROUP = 512
 OVERTAKEN = 0.5
 """Seconds after which a command is too old to be applied after a newer one: its client may have given up on
 it and have sent the newer one."""
+_COMMAND_BYTES = 2048
+"""Estimated size of a command without its data."""
+_BLOB_BYTES = 64
+"""Estimated size of the entry for one blob in a command."""
 _SUBMITTED = attrgetter("submitted")
 
 
@@ -44,40 +53,45 @@ class QueuedCommand:
     future: asyncio.Future[Any]
     weight: int
     submitted: float
+    """The time of its submission, by ``time.monotonic``, which all processes of a machine share."""
     account: str = ""
+    """Empty if the command belongs to no account."""
     result: Any = None
     fault: Exception | None = None
+    """If it is set, the caller gets this exception instead of the result."""
 
 
 def weight(command: Command) -> int:
     """Approximate size of a waiting command in bytes."""
     if isinstance(command, CommitObject | CommitPart) and command.content.data is not None:
-        return 2048 + len(command.content.data)
+        return _COMMAND_BYTES + len(command.content.data)
     if isinstance(command, (PutAnnotation, RekeyAnnotation)):
-        return 2048 + len(command.data)
+        return _COMMAND_BYTES + len(command.data)
     if isinstance(command, RekeyVersion):
-        return 2048 + 64 * len(command.blobs) + len(command.data or b"")
+        return _COMMAND_BYTES + _BLOB_BYTES * len(command.blobs) + len(command.data or b"")
     if isinstance(command, AddJobTasks):
-        return 2048 + sum(task_size(bucket, key, version) for bucket, key, version, _ in command.tasks)
-    return 2048
+        task_bytes = sum(task_size(bucket, key, version) for bucket, key, version, _ in command.tasks)
+        return _COMMAND_BYTES + task_bytes
+    return _COMMAND_BYTES
 
 
 def _in_turns(jobs: Iterable[QueuedCommand]) -> collections.deque[QueuedCommand]:
-    """The first command of each account, then the second ones, and so on.
+    """Reorder jobs: the first job of each account, then the second job of each, and so on."""
+    last_turn_by_account: dict[str, int] = {}
+    highest_turn = 0
 
-    Barriers and commands without an account overtake nothing: the server may rely on their order.
-    """
-    turns: dict[str, int] = {}
-    latest = 0
+    def assign_turn(job: QueuedCommand) -> int:
+        nonlocal highest_turn
+        turn = last_turn_by_account.get(job.account, 0) + 1
+        highest_turn = max(highest_turn, turn)
+        if not job.account or isinstance(job.command, Barrier):
+            # These overtake no earlier job, because the server may rely on their order.
+            turn = highest_turn
+        last_turn_by_account[job.account] = turn
+        return turn
 
-    def turn_of(job: QueuedCommand) -> int:
-        nonlocal latest
-        turn = turns.get(job.account, 0) + 1
-        latest = max(latest, turn)
-        turns[job.account] = turn if job.account and not isinstance(job.command, Barrier) else latest
-        return turns[job.account]
-
-    return collections.deque(sorted(jobs, key=turn_of))
+    # `sorted` calls the key once for each job, in order. Jobs with the same turn keep their order.
+    return collections.deque(sorted(jobs, key=assign_turn))
 
 
 class CommandQueue:
@@ -92,30 +106,32 @@ class CommandQueue:
     """The error message of commands that time out."""
 
     def __init__(self, queue_bytes: int = QUEUE_BYTES, *, concurrency: int = 1) -> None:
-        """At most ``concurrency`` groups run at once."""
+        """Create a queue that runs at most ``concurrency`` groups at once."""
         self._loop: asyncio.AbstractEventLoop
-        self._bound = queue_bytes
-        self._free = concurrency
+        self._max_bytes = queue_bytes
+        self._free_slots = concurrency
         """How many more groups may begin now."""
         self._pending: collections.deque[QueuedCommand] = collections.deque()
         self._under_way: list[list[QueuedCommand]] = []
         """Groups that have begun and have no answer."""
-        self._waiting = 0
+        self._queued_bytes = 0
         """Bytes of all commands without an answer."""
-        self._waiting_of: dict[str, int] = {}
+        self._bytes_by_account: dict[str, int] = {}
         """These bytes by account. An account without such commands has no entry."""
-        self._newest = 0.0
+        self._newest_submitted = 0.0
         """Submission time of the newest command."""
         self._in_order = True
         """Whether the pending commands are in the order of their submission."""
-        self._handed_on = 0.0
+        self._newest_begun = 0.0
         """Submission time of the newest command that was passed to :meth:`run`."""
         self._holds: set[asyncio.Future[Any]] = set()
         """The next group begins when all of these are done."""
         self._called = False
         """Whether :meth:`_next` is scheduled."""
         self._idle: asyncio.Event
+        """It is set while no command is pending or under way."""
         self._ended = False
+        """Whether :meth:`finish` was called."""
 
     def start(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -144,8 +160,8 @@ class CommandQueue:
     async def finish(self) -> None:
         """Take no more commands, and wait until all have their answers."""
         self._ended = True
-        for until in list(self._holds):
-            until.cancel()
+        for hold in list(self._holds):  # the commands for which they wait would be refused now
+            hold.cancel()
         await self._idle.wait()
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
@@ -155,45 +171,55 @@ class CommandQueue:
         """
         if submitted is None:
             submitted = time.monotonic()
-        elif submitted < self._handed_on and time.monotonic() - submitted > OVERTAKEN:
+        elif submitted < self._newest_begun and time.monotonic() - submitted > OVERTAKEN:
             raise MetadataBusy("the command arrived after newer commands were applied")
         if self.refusal is not None:
             raise MetadataBusy(self.refusal)
         if self._ended:
             raise MetadataUnavailable("the metadata engine has been stopped")
+
         size = weight(command)
         account = ACCOUNT.get()
-        total = self._waiting + size
-        own = self._waiting_of.get(account, 0) + size
-        if total > self._bound and (own > self._bound // SPARE_SHARE or total > 2 * self._bound):
-            raise MetadataBusy("the command queue is full")
-        self._waiting = total
-        self._waiting_of[account] = own
+        total_bytes = self._queued_bytes + size
+        account_bytes = self._bytes_by_account.get(account, 0) + size
+        if total_bytes > self._max_bytes:
+            exceeds_share = account_bytes > self._max_bytes // SPARE_SHARE
+            exceeds_hard_limit = total_bytes > 2 * self._max_bytes
+            if exceeds_share or exceeds_hard_limit:
+                raise MetadataBusy("the command queue is full")
+        self._queued_bytes = total_bytes
+        self._bytes_by_account[account] = account_bytes
+
         job = QueuedCommand(command, self._loop.create_future(), size, submitted, account)
         self._pending.append(job)
-        if submitted < self._newest:
+        if submitted < self._newest_submitted:
             self._in_order = False
         else:
-            self._newest = submitted
+            self._newest_submitted = submitted
         self._idle.clear()
-        if not self._called and self._free:
+
+        if not self._called and self._free_slots:
+            # Not at once: all commands that arrive in this iteration of the loop then share one group.
             self._called = True
-            self._loop.call_soon(self._next)  # with all commands that arrive in this run of the loop
+            self._loop.call_soon(self._next)
         return job.future
 
     def hold(self, until: asyncio.Future[Any]) -> None:
         """Begin no group until ``until`` is done: commands older than the pending ones may still arrive."""
         self._holds.add(until)
-        until.add_done_callback(self._go_on)
+        until.add_done_callback(self._end_hold)
 
     def give_up(self, before: float) -> None:
         """Time out the commands that were submitted before that time."""
-        self._sort()
+        # A pending command is removed, so its caller knows that nothing was changed.
+        self._sort_pending()
         while self._pending and self._pending[0].submitted < before:
             job = self._pending.popleft()
-            self._forget(job)
+            self._release_bytes(job)
             if not job.future.done():
                 job.future.set_exception(MetadataBusy(self.standstill))
+
+        # A command that is under way may still be committed, so its outcome is unknown.
         for jobs in self._under_way:
             for job in jobs:
                 if job.submitted < before and not job.future.done():
@@ -210,28 +236,29 @@ class CommandQueue:
 
     def landed(self) -> None:
         """Let another group begin."""
-        self._free += 1
+        self._free_slots += 1
         if not self._called:
             self._next()
 
     def answer(self, jobs: list[QueuedCommand]) -> None:
+        """Give each caller the result or the fault of its job."""
         self._under_way.remove(jobs)
         for job in jobs:
-            self._forget(job)
+            self._release_bytes(job)
             if job.future.done():
-                continue  # the caller was cancelled, but the command ran
+                continue  # the caller was cancelled or has timed out, which does not stop the command
             if job.fault is not None:
                 job.future.set_exception(job.fault)
             else:
                 job.future.set_result(job.result)
-        self._rest()
+        self._signal_if_idle()
 
     def again(self, jobs: list[QueuedCommand]) -> None:
         """Put a group that was not applied back at the front, without commands whose callers are gone."""
         self._under_way.remove(jobs)
         for job in reversed(jobs):
             if job.future.done():
-                self._forget(job)
+                self._release_bytes(job)
             else:
                 self._pending.appendleft(job)
         self.landed()
@@ -245,7 +272,7 @@ class CommandQueue:
         pending = self._pending
         return [pending.popleft() for _ in range(min(len(pending), GROUP))]
 
-    def _go_on(self, until: asyncio.Future[Any]) -> None:
+    def _end_hold(self, until: asyncio.Future[Any]) -> None:
         self._holds.discard(until)
         if not self._called:
             self._next()
@@ -253,30 +280,36 @@ class CommandQueue:
     def _next(self) -> None:
         """Begin all groups that may begin."""
         self._called = False
-        while self._pending and not self._holds and self._free and self.is_worth_it():
-            self._sort()
-            if len(self._pending) >= MIN_FOR_TURNS and len(self._waiting_of) > 1:
-                self._pending, self._in_order = _in_turns(self._pending), False
+        while self._pending and not self._holds and self._free_slots and self.is_worth_it():
+            self._sort_pending()
+            accounts_compete = len(self._pending) >= MIN_FOR_TURNS and len(self._bytes_by_account) > 1
+            if accounts_compete:
+                # The turns only select the jobs of the group. It is applied in the order of submission.
+                self._pending = _in_turns(self._pending)
+                self._in_order = False
                 jobs = sorted(self.take(), key=_SUBMITTED)
             else:
                 jobs = self.take()
-            self._handed_on = max(self._handed_on, jobs[-1].submitted)
-            self._under_way.append(jobs)
-            self._free -= 1
-            self.run(jobs)
-        self._rest()
 
-    def _sort(self) -> None:
+            # Record the group first, because `run` may answer it before it returns.
+            self._newest_begun = max(self._newest_begun, jobs[-1].submitted)
+            self._under_way.append(jobs)
+            self._free_slots -= 1
+            self.run(jobs)
+        self._signal_if_idle()
+
+    def _sort_pending(self) -> None:
         if not self._in_order:
             self._pending = collections.deque(sorted(self._pending, key=_SUBMITTED))
             self._in_order = True
 
-    def _forget(self, job: QueuedCommand) -> None:
-        self._waiting -= job.weight
-        if left := self._waiting_of.pop(job.account) - job.weight:
-            self._waiting_of[job.account] = left
+    def _release_bytes(self, job: QueuedCommand) -> None:
+        self._queued_bytes -= job.weight
+        account_bytes = self._bytes_by_account.pop(job.account) - job.weight
+        if account_bytes:
+            self._bytes_by_account[job.account] = account_bytes
 
-    def _rest(self) -> None:
+    def _signal_if_idle(self) -> None:
         if not self._pending and not self._under_way:
             self._idle.set()
 

@@ -1,13 +1,28 @@
-"""The writer: queued commands applied in groups, one transaction and one sync each.
+"""The writer: applies queued commands to the database in groups, with one transaction and one sync each.
 
-A group has the commands that arrived while the previous group was being synced, so that grouping needs no
-timer. The event loop applies the commands, which takes some microseconds each. A thread commits the
-transaction, because that waits for the disk. If the thread also applied the commands, each statement would
-wait for the interpreter lock that the loop holds: measured, three quarters of a group's time. A group with a
-command that can take long is applied in the thread as a whole.
-
-If the machine lacks something, mostly disk space, a command or the whole group is refused.
+A *job* is a queued command with its outcome, which is a result or a *fault* (an exception). A *group* has the
+jobs that arrived while the previous group was being synced, so grouping needs no timer. A caller gets its
+result only after the commit.
 """
+
+# A job gets one of these faults:
+#
+#   Refused               The command's own rules refuse it. The rest of its group is committed.
+#   MetadataFull          The disk is full. Commands that free space are still tried. They get the space of
+#                         the *reserve*, a file that only occupies space until the writer deletes it for them.
+#   MetadataBusy          Another program keeps the database locked, the file was moved or replaced, or an
+#                         earlier commit has failed.
+#   MetadataDamaged       The command needs a damaged row or page.
+#   MetadataUnavailable   The command raised an unexpected error, or the commit failed.
+#
+# If a command raises anything but Refused, its group is rolled back and each command is applied alone. Only
+# a failed commit has an unknown outcome. This writer then refuses all later groups, and the engine replaces
+# it.
+#
+# The event loop applies the commands, which takes some microseconds each. A thread commits the transaction,
+# because that waits for the disk. If the thread also applied the commands, each statement would wait for the
+# interpreter lock that the loop holds: measured, three quarters of a group's time. The thread applies a group
+# only if one of its commands can take long, if the reserve is missing, or if the loop's attempt has failed.
 
 from __future__ import annotations
 
@@ -41,6 +56,8 @@ from bleepstore.sqlite.shrinking import SPARE_PAGES, free_pages
 LOCK_TIMEOUT = 10.0
 """Seconds that a group waits while another program has the database locked."""
 LOCK_POLL_INTERVAL = 0.02
+_PRIMARY_CODE = 0xFF
+"""The mask that reduces an extended result code of SQLite to its primary code."""
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -58,28 +75,32 @@ class Writer(CommandQueue):
         empty_log: Callable[[], None] = lambda: None,
         failed: Callable[[], None] = lambda: None,
     ) -> None:
-        """All three callbacks are called in the writer's thread.
+        """Create a writer, which calls all three callbacks in its thread.
 
         ``committed``: after every commit, with its ``seq`` and ``bucket_seq``. ``empty_log``: when the disk
-        is full, to reuse the space of the write-ahead log. ``failed``: after a commit with unknown outcome;
-        this writer then takes no more commands.
+        is full, to reuse the space of the write-ahead log. ``failed``: after a commit with unknown outcome.
         """
         super().__init__(queue_bytes)
         self._connection = connection
-        # The loop must not wait for a lock, and the thread polls.
+        # The event loop must never wait for a lock. The thread polls for it instead.
         connection.execute("PRAGMA busy_timeout = 0")
         self._state = State(connection)
-        self._level = self._state.level
+        self._committed_level = self._state.level
         """The feature level that was committed last."""
         self._reserve = reserve
-        self._committed = committed
+
+        self._on_commit = committed
         self._empty_log = empty_log
-        self._tell_failed = failed
-        self._file: str = connection.execute("PRAGMA database_list").fetchone()[2]
-        self._identity = identity(self._file)
-        self._full: Exception | None = None
-        """The error of the last group, if the disk was full."""
+        self._on_failure = failed
+
+        _number, _name, file = connection.execute("PRAGMA database_list").fetchone()
+        self._file: str = file
+        self._file_identity = identity(self._file)
+        """Device and inode of the open database."""
+        self._disk_full_error: Exception | None = None
+        """The error of the last :meth:`_apply`, if it failed because the disk was full."""
         self._groups: queue.SimpleQueue[tuple[list[QueuedCommand], bool] | None] = queue.SimpleQueue()
+        """The work of the thread: a group, and whether the loop has applied it. ``None`` ends the thread."""
         self._thread = threading.Thread(target=self._run, name="bleepstore-writer", daemon=True)
 
     @property
@@ -96,24 +117,28 @@ class Writer(CommandQueue):
         self._thread.start()
 
     async def stop(self) -> None:
-        """Apply the waiting commands, and end the thread."""
-        if self._thread.is_alive():
-            await self.finish()
-            self._groups.put(None)
-            await self._loop.run_in_executor(None, self._thread.join)
-            self._reserve.give()
+        """Apply the waiting commands, end the thread, and delete the reserve."""
+        if not self._thread.is_alive():
+            return
+        await self.finish()  # first, because only the thread can commit the waiting commands
+        self._groups.put(None)
+        await self._loop.run_in_executor(None, self._thread.join)
+        self._reserve.give()
 
     # --- on the loop ----------------------------------------------------------------------------------
 
     def run(self, jobs: list[QueuedCommand]) -> None:
-        """Apply a group here if all its commands are short; the thread does the rest."""
-        applied = False
-        if self.refusal is None and self._reserve.kept and all(job.command.is_short for job in jobs):
-            applied = self._begin(jobs) and self._apply(jobs)
-            if not applied and jobs[0].fault is not None:
+        """Apply a group on the loop if possible, and pass it to the thread."""
+        is_healthy = self.refusal is None and self._reserve.kept
+        if is_healthy and all(job.command.is_short for job in jobs):
+            if self._begin(jobs) and self._apply(jobs):
+                self._groups.put((jobs, True))  # only the commit is left
+                return
+            if _is_refused(jobs):
                 self.done(jobs)
                 return
-        self._groups.put((jobs, applied))
+
+        self._groups.put((jobs, False))  # the thread must apply them too
 
     # --- in the writer's thread -----------------------------------------------------------------------
 
@@ -121,14 +146,16 @@ class Writer(CommandQueue):
         while (group := self._groups.get()) is not None:
             jobs, applied = group
             try:
-                self._finish(jobs, applied=applied)
+                self._finish_group(jobs, applied=applied)
             except Exception as error:
                 log.exception("the writer failed")
                 self._fail(jobs, error)
+
+            # Answer only now. Before the commit, a crash could still lose an acknowledged write.
             with contextlib.suppress(RuntimeError):  # the loop was closed: no caller waits
                 self._loop.call_soon_threadsafe(self.done, jobs)
 
-    def _finish(self, jobs: list[QueuedCommand], *, applied: bool) -> None:
+    def _finish_group(self, jobs: list[QueuedCommand], *, applied: bool) -> None:
         """Commit a group; unless ``applied``, apply it first."""
         if applied:
             self._commit(jobs)
@@ -136,160 +163,180 @@ class Writer(CommandQueue):
         if self.refusal is not None:
             _refuse(jobs, MetadataBusy(self.refusal))
             return
-        jobs = jobs if self._has_room() else self._freeing(jobs, MetadataFull("the disk is full"))
+
+        if not self._has_free_space():
+            jobs = self._keep_only_freeing(jobs, MetadataFull("the disk is full"))
         if not jobs:
             return
+
         deadline = time.monotonic() + LOCK_TIMEOUT
         while not self._begin(jobs):
-            if jobs[0].fault is not None:
+            if _is_refused(jobs):
                 return
             if time.monotonic() > deadline:
                 _refuse(jobs, MetadataBusy("another program has the database locked"))
                 return
             time.sleep(LOCK_POLL_INTERVAL)
-        self._transact(jobs)
 
-    def _has_room(self) -> bool:
+        self._apply_and_commit(jobs)
+
+    def _has_free_space(self) -> bool:
         """Whether commands may use space: on the disk, or free pages in the database."""
-        if self._reserve.keep():
+        if self._reserve.keep():  # this creates a missing reserve, if the disk has space for it
             return True
         return free_pages(self._connection) > SPARE_PAGES
 
-    def _transact(self, jobs: list[QueuedCommand], *, relieved: bool = False) -> None:
-        """Apply and commit, in a transaction that has begun."""
+    def _apply_and_commit(self, jobs: list[QueuedCommand], *, space_released: bool = False) -> None:
+        """Apply and commit jobs, in a transaction that has begun."""
         if self._apply(jobs):
-            self._commit(jobs, relieved=relieved)
-        elif self._full is not None and len(jobs) == 1:
-            self._relieve(jobs, self._full, relieved=relieved)
+            self._commit(jobs, space_released=space_released)
+        elif self._disk_full_error is not None and len(jobs) == 1:
+            self._handle_full_disk(jobs, self._disk_full_error, space_released=space_released)
         elif len(jobs) > 1 and all(job.fault is None for job in jobs):
-            # One of the commands failed: apply each in its own transaction.
+            # One command broke the transaction. Apply each alone, so that the others can succeed.
             for job in jobs:
-                self._again([job])
+                self._retry([job])
 
-    def _relieve(self, jobs: list[QueuedCommand], error: Exception, *, relieved: bool) -> None:
-        """The disk is full and nothing was changed: apply only the commands that free space.
+    def _handle_full_disk(self, jobs: list[QueuedCommand], error: Exception, *, space_released: bool) -> None:
+        """Retry the rolled-back jobs that free space, and refuse the others.
 
-        They get the space of the reserve and of the write-ahead log. ``relieved``: they already have it.
+        ``space_released``: the failed attempt already had the space of :meth:`_release_space`.
         """
         fault = MetadataFull(str(error))
-        freeing = self._freeing(jobs, fault)
+        freeing = self._keep_only_freeing(jobs, fault)
         if not freeing:
             return
-        if not relieved:
-            self._reserve.give()
-            self._empty_log()
-            self._again(freeing, relieved=True)
-        elif len(freeing) == 1:
-            _refuse(freeing, fault)
-        else:  # together they may need more space than the log has
-            for number, job in enumerate(freeing):
-                self._again([job])
-                if isinstance(job.fault, MetadataFull):
-                    _refuse(freeing[number:], fault)
-                    return
 
-    def _freeing(self, jobs: list[QueuedCommand], fault: MetadataFull) -> list[QueuedCommand]:
-        """The jobs that free space. The others are refused."""
+        if not space_released:
+            self._release_space()
+            self._retry(freeing, space_released=True)
+            return
+        if len(freeing) == 1:
+            _refuse(freeing, fault)
+            return
+
+        # Together they may need more space than the log has. Try each alone, until one does not fit.
+        for index, job in enumerate(freeing):
+            self._retry([job])
+            if isinstance(job.fault, MetadataFull):
+                _refuse(freeing[index:], fault)
+                return
+
+    def _release_space(self) -> None:
+        """Delete the reserve, and let the next commit overwrite the write-ahead log."""
+        self._reserve.give()
+        self._empty_log()
+
+    def _keep_only_freeing(self, jobs: list[QueuedCommand], fault: MetadataFull) -> list[QueuedCommand]:
+        """Refuse the jobs that need space without freeing any, and return the others."""
         freeing: list[QueuedCommand] = []
         spending: list[QueuedCommand] = []
         for job in jobs:
-            (spending if spends(job.command, self._state) else freeing).append(job)
+            if spends(job.command, self._state):
+                spending.append(job)
+            else:
+                freeing.append(job)
         _refuse(spending, fault)
         return freeing
 
-    def _again(self, jobs: list[QueuedCommand], *, relieved: bool = False) -> None:
-        """Apply jobs of a transaction that was rolled back in a new one."""
-        for job in jobs:
-            job.result = job.fault = None
+    def _retry(self, jobs: list[QueuedCommand], *, space_released: bool = False) -> None:
+        """Apply and commit rolled-back jobs in a new transaction."""
+        _clear_outcomes(jobs)
         if self._begin(jobs):
-            self._transact(jobs, relieved=relieved)
-        elif jobs[0].fault is None:
+            self._apply_and_commit(jobs, space_released=space_released)
+        elif not _is_refused(jobs):
             _refuse(jobs, MetadataBusy("another program has the database locked"))
 
     # --- on the loop or in the thread, but never in both at once, because only one group is processed -----
 
     def _begin(self, jobs: list[QueuedCommand]) -> bool:
-        """Begin a transaction. Returns whether it began.
-
-        If not, and the jobs have no fault, another program has locked the database: try again.
-        """
+        """Begin a transaction. Returns whether it began."""
         try:
             self._connection.execute("BEGIN IMMEDIATE")
         except sqlite3.Error as error:
-            if error.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:
-                _refuse(jobs, _translated(error))
+            # If another program has locked the database, the jobs get no fault: the caller may try again.
+            is_locked = error.sqlite_errorcode & _PRIMARY_CODE == sqlite3.SQLITE_BUSY
+            if not is_locked:
+                _refuse(jobs, _metadata_error(error))
             return False
         return True
 
     def _apply(self, jobs: list[QueuedCommand]) -> bool:
-        """Apply all jobs. If one of them fails, roll all back and return ``False``.
-
-        The jobs then have faults, except after a full disk, or if there are several jobs: the caller
-        applies them again, one by one.
-        """
+        """Apply all jobs without a commit. After a failure, roll all back and return ``False``."""
         apply = self._state.apply
-        self._full = None
+        self._disk_full_error = None
         try:
             for job in jobs:
                 try:
                     job.result = apply(job.command)
-                except Refused as refused:
+                except Refused as refused:  # it needs no rollback, so the group continues
                     job.fault = refused
             self._state.save()
         except Exception as error:
             self._roll_back()
-            for job in jobs:
-                job.result = job.fault = None
+            _clear_outcomes(jobs)
+            # After a full disk, or if there are several jobs, they get no fault here. The thread handles
+            # the full disk, and applies several jobs again one by one.
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_FULL:
-                self._full = error  # for the thread
+                self._disk_full_error = error
             elif len(jobs) == 1:
-                record_damage(Path(self._file), error)
-                jobs[0].fault = _translated(error)
+                record_damage(Path(self._file), error)  # it ignores errors that mean no damage
+                jobs[0].fault = _metadata_error(error)
             return False
-        if identity(self._file) != self._identity:
+
+        # Check this before the commit, because the next start would not find a write to a moved file.
+        if identity(self._file) != self._file_identity:
             self._roll_back()
             _refuse(jobs, MetadataBusy("the database file was moved or replaced"))
             return False
         return True
 
-    def _commit(self, jobs: list[QueuedCommand], *, relieved: bool = False) -> None:
+    def _commit(self, jobs: list[QueuedCommand], *, space_released: bool = False) -> None:
         """Commit the transaction, which syncs it."""
         try:
             self._connection.execute("COMMIT")
         except sqlite3.Error as error:
-            # SQLite reports a full disk before it has written the commit. After any other failure, mostly a
-            # failed sync, it is unknown what the disk would have after a power cut.
             if error.sqlite_errorcode == sqlite3.SQLITE_FULL:
+                # SQLite reports this before it has written the commit, so nothing was changed.
                 self._roll_back()
-                self._relieve(jobs, error, relieved=relieved)
-            elif error.sqlite_errorcode == sqlite3.SQLITE_IOERR_SHMSIZE and not relieved:
-                # A full disk as well, but the log already has the whole transaction: only the next write to
-                # the log undoes it.
+                self._handle_full_disk(jobs, error, space_released=space_released)
+            elif error.sqlite_errorcode == sqlite3.SQLITE_IOERR_SHMSIZE and not space_released:
+                # This also means a full disk. But the log already has the whole transaction, and only the
+                # next write to the log undoes it. So all jobs are retried, even those that free no space.
                 self._roll_back()
-                self._reserve.give()
-                self._empty_log()
-                self._again(jobs, relieved=True)
+                self._release_space()
+                self._retry(jobs, space_released=True)
             else:
+                # Usually the sync has failed. It is unknown what the disk would have after a power cut.
                 self._fail(jobs, error)
             return
-        self._committed(self._state.seq, self._state.bucket_seq)
+
+        self._on_commit(self._state.seq, self._state.bucket_seq)
         if not self._reserve.kept and any(isinstance(job.command, CreateJob | AddJobTasks) for job in jobs):
-            self._empty_log()  # so that the new pages get the rest of the disk, and not a growing log
-        if self._state.level > self._level:
-            self._level = self._state.level
-            is_first = self._state.seq <= 1
-            if not (is_first and any(isinstance(job.command, MarkForTests | SetDialect) for job in jobs)):
-                log_level(self._level)
+            # A batch job is storing its tasks on a full disk. The database needs the remaining space for
+            # their pages, so the log must not grow.
+            self._empty_log()
+        if self._state.level > self._committed_level:
+            self._committed_level = self._state.level
+            self._log_new_level(jobs)
+
+    def _log_new_level(self, jobs: list[QueuedCommand]) -> None:
+        """Warn that older releases now refuse the store, unless the jobs have only set up a new store."""
+        is_new_store = self._state.seq <= 1
+        if is_new_store and any(isinstance(job.command, MarkForTests | SetDialect) for job in jobs):
+            return
+        log_level(self._committed_level)
 
     def _roll_back(self) -> None:
-        if self._connection.in_transaction:
+        if self._connection.in_transaction:  # after some errors, SQLite has rolled back already
             self._connection.execute("ROLLBACK")
-        self._state.load()
+        self._state.load()  # its counters and caches still have the changes
 
     def _fail(self, jobs: list[QueuedCommand], error: Exception) -> None:
+        """Report an unknown outcome to the jobs, and refuse all later groups."""
         log.critical("a commit failed (%s): metadata is read-only until the database can be reopened", error)
         self.refusal = f"metadata is read-only since a commit failed: {error}"
-        self._tell_failed()
+        self._on_failure()
         _refuse(jobs, MetadataUnavailable(self.refusal))
 
 
@@ -299,13 +346,24 @@ def _refuse(jobs: list[QueuedCommand], fault: Exception) -> None:
         job.fault = fault
 
 
-def _translated(error: Exception) -> Exception:
+def _is_refused(jobs: list[QueuedCommand]) -> bool:
+    # After a failure of `_begin` or `_apply`, either all jobs have a fault or none has.
+    return jobs[0].fault is not None
+
+
+def _clear_outcomes(jobs: list[QueuedCommand]) -> None:
+    for job in jobs:
+        job.result = None
+        job.fault = None
+
+
+def _metadata_error(error: Exception) -> Exception:
     if is_damage(error):
         return MetadataDamaged(f"the metadata cannot be changed: {with_remedy(error)}")
     if isinstance(error, sqlite3.OperationalError):
         if error.sqlite_errorcode == sqlite3.SQLITE_FULL:
             return MetadataFull(str(error))
-        if error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_BUSY:
+        if error.sqlite_errorcode & _PRIMARY_CODE == sqlite3.SQLITE_BUSY:
             return MetadataBusy(str(error))
     log.error("a command could not be applied", exc_info=error)
     return MetadataUnavailable(f"{type(error).__name__}: {error}")

@@ -1,6 +1,10 @@
-"""Removes garbage, blobs of interrupted writes, and expired uploads.
+"""Removes three kinds of unused data. Background tasks call it regularly, and each call is one *round*.
 
-Each function does one round, and returns how many items it handled.
+- *Garbage*: blobs (stored bytes) that the metadata records as unused, once no request reads them.
+- *Abandoned* blobs, which a process was writing when it ended, if no row of the metadata names them.
+- Multipart uploads that received no part for ``upkeep.upload_expiry_days``, or whose bucket was deleted.
+
+If damaged metadata leaves a doubt, or if the backend fails, the data stays for a later round.
 """
 
 from __future__ import annotations
@@ -31,8 +35,9 @@ from bleepstore.upkeep.store_listing import readable_buckets
 from bleepstore.upkeep.waiting_garbage import WaitingGarbage
 
 BATCH = 1000
+"""Number of garbage records or uploads that are handled together."""
 MAX_LOGGED = 10
-"""How many aborted uploads of a round have a log line of their own."""
+"""How many aborted uploads of a round have their own log line."""
 ENDED_OR_IN_USE = frozenset(
     {Reason.NO_SUCH_UPLOAD, Reason.NO_SUCH_BUCKET, Reason.UPLOAD_CHANGED, Reason.HELD}
 )
@@ -42,64 +47,80 @@ log = logging.getLogger("bleepstore.upkeep")
 
 
 async def remove_garbage(services: Services) -> int:
-    """Remove blobs that belong to no object and are not being read, and the data of ended uploads.
-
-    Returns how many. A round tries all of them, so that one which cannot be removed now does not block the
-    others. In a cluster, each node removes its own copies, and one node removes shared blobs.
-    """
+    """Remove the unused blobs that no request reads, and the data of ended uploads. Returns how many."""
     await _purge_annotations(services)
     await _expire_watches(services)
-    shared = services.storage.capabilities.shared
-    if shared and not services.metadata.runs_store_tasks:
+
+    # In a cluster, each node removes its own copies. If all nodes share one backend, only one node removes.
+    if services.storage.capabilities.shared and not services.metadata.runs_store_tasks:
         return 0
+
     waiting = WaitingGarbage.of(services)
-    removed, after = 0, await waiting.begin_round()
+    position = await waiting.begin_round()  # it skips the records that still wait for an unavailable disk
+    removed_count = 0
     while True:
-        page = await services.metadata.garbage(BATCH, after=after)
-        done = [garbage.blob for garbage in page if await _remove(services, garbage, waiting)]
-        removed += await _forget(services, done) if done else 0
+        # The engine leaves out the blobs that a request on any node may still be reading.
+        page = await services.metadata.garbage(BATCH, after=position)
+
+        # Remove each blob before its record. Otherwise a crash would leave a blob that no later round finds.
+        removed = [garbage.blob for garbage in page if await _remove(services, garbage, waiting)]
+        if removed:
+            removed_count += await _delete_records(services, removed)
+
+        # Continue after the page, so that a blob that cannot be removed now does not block the others.
         if page:
-            after = page[-1].seq, page[-1].blob
+            position = (page[-1].seq, page[-1].blob)
         if len(page) < BATCH:
-            waiting.end_round(after)
-            return removed
+            waiting.end_round(position)
+            return removed_count
 
 
-async def _forget(services: Services, blobs: Sequence[str]) -> int:
-    """Delete the records of removed blobs, except those that a damaged row prevents. Returns how many."""
+async def _delete_records(services: Services, blobs: Sequence[str]) -> int:
+    """Delete the garbage records of removed blobs. Returns how many were deleted."""
     command = ForgetGarbage(**services.stamp(), blobs=tuple(blobs))
     try:
         await services.metadata.forget_garbage(command, everywhere=services.storage.capabilities.shared)
     except MetadataDamaged:
-        half = len(blobs) // 2
-        return half and await _forget(services, blobs[:half]) + await _forget(services, blobs[half:])
+        # One damaged row fails the whole command. Bisect, so that only the affected records stay.
+        if len(blobs) <= 1:
+            return 0
+        middle = len(blobs) // 2
+        deleted_count = await _delete_records(services, blobs[:middle])
+        deleted_count += await _delete_records(services, blobs[middle:])
+        return deleted_count
     return len(blobs)
 
 
 async def _purge_annotations(services: Services) -> None:
-    """Delete the large annotations of deleted versions. Each command is short, so other writes continue."""
+    """Delete the large annotations of deleted versions."""
     reads = services.metadata.annotation_reads
+    if reads is None:  # this engine has no annotations
+        return
+
+    # Each command deletes only a few, so that other writes continue.
     with suppress(MetadataDamaged):  # only damaged rows are left
-        while reads is not None and services.metadata.runs_store_tasks and await reads.needs_purge():
+        while services.metadata.runs_store_tasks and await reads.needs_purge():
             await services.metadata.apply(PurgeAnnotations(**services.stamp()))
 
 
 async def _expire_watches(services: Services) -> None:
-    """Delete the leases and events that remain if a process with listeners crashes."""
+    """Delete the leases and events that remain if a process crashes while its clients listen for events."""
     metadata = services.metadata
-    reads = services.metadata.watch_reads
-    if reads is None or not metadata.runs_store_tasks or not await reads.has_expired(services.clock()):
+    reads = metadata.watch_reads
+    if reads is None or not metadata.runs_store_tasks:
+        return
+    if not await reads.has_expired(services.clock()):
         return
     if metadata.replicated and not await reads.is_agreed():
-        return  # they are from the time before the cluster, and the command would raise its level
+        return  # the leases are older than the cluster, and the command would raise its feature level
     await metadata.apply(ExpireWatches(**services.stamp()))
 
 
 async def _remove(services: Services, garbage: Garbage, waiting: WaitingGarbage) -> bool:
-    """Return whether the garbage was removed, or belongs to another program by now."""
+    """Remove garbage from the backend. Returns whether its record can be deleted."""
     try:
         await services.objects.drop(garbage)
-    except TokenMismatch:
+    except TokenMismatch:  # the blob is no longer ours, so only the record is deleted
         log.info("kept blob %s, as another program replaced it", garbage.blob)
     except DiskUnavailable as fault:
         waiting.add(fault)
@@ -113,67 +134,78 @@ async def _remove(services: Services, garbage: Garbage, waiting: WaitingGarbage)
 
 
 class AbandonedWrites:
-    """Removes blobs that an ended process was writing, if they belong to no object.
-
-    A blob is checked one round after it was first found, because a command that the process sent before its
-    end may not have reached the writer yet. The check waits for the latest metadata, because a node that is
-    behind does not know yet what the process committed.
-    """
+    """Removes blobs that an ended process was writing, if they belong to no object."""
 
     def __init__(self) -> None:
-        self._seen: set[str] = set()
+        self._previous_names: set[str] = set()
+        """The blobs that the backend reported as abandoned in the previous round."""
 
     async def round(self, services: Services) -> int:
-        """Returns how many blobs were removed."""
+        """Run one round, and return how many blobs it removed."""
+        # Decide about a blob only in the second round that finds it. A command that the process sent before
+        # its end may not have reached the writer yet, and would then commit an object without bytes.
         names = set(await services.storage.abandoned())
-        judged, self._seen = names & self._seen, names
-        if not judged:
+        candidates = names & self._previous_names
+        self._previous_names = names
+        if not candidates:
             return 0
+
+        # Wait for the latest metadata: a node that is behind does not know what the process has committed.
         await services.metadata.current()
         try:
-            known = await services.metadata.known(sorted(judged))
-        except MetadataDamaged:  # the engine has recorded the problem, and the names stay in the journal
+            referenced = await services.metadata.known(sorted(candidates))
+        except MetadataDamaged:
+            # A damaged row may name a candidate, so all stay. The engine has recorded the problem.
             return 0
-        removed = 0
-        stuck = set()
-        for name in sorted(judged - known):
+
+        removed_count = 0
+        failed = set()
+        for name in sorted(candidates - referenced):
             try:
                 await services.storage.delete(name)
             except DiskUnavailable:  # the backend has logged it
-                stuck.add(name)
+                failed.add(name)
             except StorageFault as fault:
                 log.warning("cannot remove blob %s of an interrupted write, will try again: %s", name, fault)
-                stuck.add(name)
+                failed.add(name)
             else:
-                removed += 1
-        await services.storage.resolve(judged - stuck)
-        if removed:
-            log.info("removed %d blobs of interrupted writes", removed)
-        return removed
+                removed_count += 1
+
+        # This comes last, because the backend never reports a resolved name again.
+        await services.storage.resolve(candidates - failed)
+        if removed_count:
+            log.info("removed %d blobs of interrupted writes", removed_count)
+        return removed_count
 
 
 async def expire_uploads(services: Services) -> int:
-    """Abort uploads that received no part for too long, and uploads of deleted buckets.
+    """Abort a batch of expired uploads. Returns how many uploads it handled.
 
-    Also deletes the records of completed uploads. Returns how many uploads it handled.
+    Of a completed upload, only the record is deleted. Its object stays.
     """
-    expired, aborted, damaged = await _expired_uploads(services), [], 0
+    expired = await _expired_uploads(services)
+    aborted = []
+    damaged_count = 0
     for upload in expired:
-        async with exclusive(services, upload.bucket):
+        async with exclusive(services, upload.bucket):  # not while a test ages the bucket
             try:
                 if await _abort(services, upload):
                     aborted.append(upload)
             except MetadataDamaged:
-                damaged += 1
+                damaged_count += 1
     await _log_aborted(services, aborted)
+
     if expired:
+        # An upload that was completed with gaps in its part numbers has a note, which outlives its record.
         with suppress(MetadataDamaged):
             await delete_unused_notes(services.metadata, **services.stamp())
-    return len(expired) - damaged
+
+    # After a full batch the next round begins at once. Damaged uploads stay, so they must not count.
+    return len(expired) - damaged_count
 
 
 async def expire_uploads_now(services: Services, bucket: BucketRecord, _milliseconds: int) -> dict[str, int]:
-    """Abort all expired uploads of a bucket that was aged."""
+    """Abort all expired uploads of a bucket, after a test has aged it by moving its times into the past."""
     aborted: list[UploadRecord] = []
     while True:
         expired = await _expired_uploads(services, bucket.id)
@@ -184,13 +216,13 @@ async def expire_uploads_now(services: Services, bucket: BucketRecord, _millisec
 
 
 async def _abort(services: Services, upload: UploadRecord) -> bool:
-    """Returns whether an unfinished upload was aborted."""
+    """Delete an upload, unless it has changed. Returns whether an unfinished upload was aborted."""
     command = AbortUpload(
         **services.stamp(),
         bucket=upload.bucket,
         key=upload.key,
         upload=upload.id,
-        generation=upload.generation,
+        generation=upload.generation,  # refuses the command if a part has arrived since the upload was read
     )
     try:
         await services.metadata.apply(command)
@@ -202,47 +234,51 @@ async def _abort(services: Services, upload: UploadRecord) -> bool:
 
 
 async def _expired_uploads(services: Services, bucket: int | None = None) -> Sequence[UploadRecord]:
-    """A batch of expired uploads, without those that a lifecycle rule keeps for longer."""
+    """A batch of the expired uploads of one bucket or of all, except those that a lifecycle rule keeps."""
     now = services.clock()
-    before = now - services.settings.upkeep.upload_expiry_days * DAY
+    cutoff = now - services.settings.upkeep.upload_expiry_days * DAY
+    if await is_expiry_paused(services, now):  # the clock has jumped, or the store is a test restore
+        cutoff = 0  # this leaves only the uploads of deleted buckets, which expire at any age
+
     limit = BATCH
-    if await is_expiry_paused(services, now):
-        before = 0  # this leaves only the uploads of deleted buckets
     while True:
-        found = await services.metadata.expired_uploads(before, limit)
-        selected = (upload for upload in found if bucket in (None, upload.bucket))
+        candidates = await services.metadata.expired_uploads(cutoff, limit)
+        selected = (upload for upload in candidates if bucket is None or upload.bucket == bucket)
         expired = [upload for upload in selected if not await _is_kept_by_rule(services, upload, now)]
-        if len(expired) >= BATCH or len(found) < limit:
+
+        has_read_all = len(candidates) < limit
+        if len(expired) >= BATCH or has_read_all:
             return expired[:BATCH]
-        limit *= 2
+        limit *= 2  # the read has no cursor, so only a longer one gets past the uploads that stay
 
 
 async def _is_kept_by_rule(services: Services, upload: UploadRecord, now: int) -> bool:
+    """Whether a lifecycle rule aborts the upload at a later time, and so overrides the setting."""
     try:
-        stored = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
+        configuration = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
     except MetadataDamaged:
-        return True
-    if stored is None or upload.completed is not None:
+        return True  # the unreadable rules might keep it
+    if configuration is None or upload.completed is not None:
         return False
+
     from bleepstore.metadata.lifecycle_rules import read_rules_in_turns  # here, as most stores have no rules
 
-    rules = await read_rules_in_turns(stored, services.settings.lifecycle.day)
-    due = rules.upload_expiration(upload.key, upload.created)
-    return due is not None and due.at > now
+    rules = await read_rules_in_turns(configuration, services.settings.lifecycle.day)
+    expiration = rules.upload_expiration(upload.key, upload.created)
+    return expiration is not None and expiration.at > now
 
 
 async def _log_aborted(services: Services, aborted: Sequence[UploadRecord]) -> None:
-    """Log each upload, or the first MAX_LOGGED and the number of the others.
-
-    Uploads of deleted buckets are not logged, because their owner deleted them.
-    """
+    """Log each upload, or the first MAX_LOGGED and the number of the others."""
     if not aborted:
         return
-    names: dict[int, str] = {}
+
     try:
         names = {bucket.id: bucket.name async for bucket in readable_buckets(services)}
     except MetadataUnavailable:  # this engine cannot list all buckets
         names = {upload.bucket: "(unknown bucket)" for upload in aborted}
+
+    # Uploads of deleted buckets are not logged, because their owner deleted them.
     expired = [upload for upload in aborted if upload.bucket in names]
     for upload in expired[:MAX_LOGGED]:
         log.info(

@@ -1,8 +1,8 @@
-"""The state machine: ``State.apply`` applies one command to the database.
+"""The state machine: ``State.apply`` applies one command to the database, in the caller's transaction.
 
-It reads no clock, no random numbers and no file except the database, so that replicas that apply the same
-commands have the same state. Each command is decided before it changes anything: a command that raises
-:class:`Refused` has changed nothing and needs no rollback. Only a running copy may have got a row earlier.
+A *command* is a value that describes one change, and ``APPLY`` has the function for each kind. These read no
+clock, no random numbers and no file except the database, so nodes that apply the same commands have the same
+state. Each decides before it writes: a command that raises :class:`Refused` needs no rollback.
 """
 
 from __future__ import annotations
@@ -110,6 +110,8 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
     FillChecksums: lambda transaction, command: fill_checksums(transaction.connection, command),
 }
+"""The function of each command. A Barrier only waits for earlier commands, and RecordWriteTimes only raises
+the feature level of a cluster."""
 
 REMEMBERED_ENTRIES = 1_000_000
 """Log entries after which a writer without new proposals is forgotten: hours, or half an hour under load."""
@@ -121,36 +123,49 @@ class State(Transaction):
     def apply(self, command: c.Command) -> Any:
         """Run one command and return its result. Raises :class:`Refused`."""
         if self.refused_key_prefix:
+            # The store follows the rules of another server (a dialect), which forbid keys with this prefix.
             dialect_note.check_key(self, command)
+
         if self.level >= c.COPY_LEVEL:
+            # An unfinished snapshot or fork of the bucket must get the old rows of the key before the command
+            # changes them. This is the only write that stays after a refusal. The call also refuses ordinary
+            # changes of hidden buckets, such as snapshots.
             copy_commands.prepare(self, command)
+
         if command.id.startswith(TASK_PREFIX):
+            # The command does a task of a batch job. The same transaction marks the task as succeeded, so a
+            # crash cannot make it run twice.
             result = job_progress.run_task(self, command, APPLY[type(command)])
         else:
             result = APPLY[type(command)](self, command)
+
+        # Older releases cannot open a store with a higher feature level. So raise it last, when the command
+        # can no longer be refused.
         if command.level > self.level and command.raises_level:
             self.set_level(command.level)
         return result
 
     def admit(self, index: int, writer: str, number: int) -> bool:
-        """Begin the entry ``index`` of a replicated log. Returns whether its commands must be applied.
+        """Begin the entry ``index`` of a cluster's log. Returns whether its commands must be applied.
 
-        Each ``writer`` numbers the entries that it proposes, from 1. A writer proposes an entry again after a
-        failure, so that the log may contain an entry twice, or after a later one. All replicas skip both: the
-        first would apply commands twice, the second would restore old content. So the writer knows that an
-        entry that was overtaken by a later one is never applied, and proposes its commands again under a new
-        number.
+        A ``writer`` is one run of a node. It gives each entry that it proposes a ``number``, from 1.
         """
         self.applied = index
-        if number == 1:
+
+        is_new_writer = number == 1
+        if is_new_writer:  # the table gets a row, so delete those of long inactive writers
             self.connection.execute(
                 "DELETE FROM log_writers WHERE last_index < ?", (index - REMEMBERED_ENTRIES,)
             )
-        return bool(
-            self.connection.execute(
-                "INSERT INTO log_writers (name, number, last_index) VALUES (?, ?, ?) ON CONFLICT (name) "
-                "DO UPDATE SET number = excluded.number, last_index = excluded.last_index "
-                "WHERE excluded.number > number",
-                (writer, number, index),
-            ).rowcount
-        )
+
+        # After a failure, a writer proposes an entry again. So the log may have the entry twice, or after a
+        # later one. All nodes skip both: the first would apply commands twice, and the second would restore
+        # old content. So the writer knows that an overtaken entry is never applied, and proposes its commands
+        # again under a new number.
+        changed_rows = self.connection.execute(
+            "INSERT INTO log_writers (name, number, last_index) VALUES (?, ?, ?) ON CONFLICT (name) "
+            "DO UPDATE SET number = excluded.number, last_index = excluded.last_index "
+            "WHERE excluded.number > number",
+            (writer, number, index),
+        ).rowcount
+        return changed_rows != 0

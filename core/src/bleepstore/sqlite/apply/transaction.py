@@ -1,4 +1,17 @@
-"""Reads and writes that all commands share: counters, facts about buckets, the current version of a key."""
+"""Reads and writes that all commands share: counters, facts about buckets, current versions, and events.
+
+Nothing here commits. A missing bucket is refused with NO_SUCH_BUCKET. A bucket, document or version that does
+not match its stored checksum raises DamagedRow, and the caller rolls the transaction back.
+"""
+
+# Terms:
+#
+#   seq        The sequence number. Each command that changes the store takes a higher one.
+#   document   A named setting of a bucket, such as `versioning`. Some are empty, and serve as flags.
+#   facts      The settings of a bucket that most commands need.
+#   event      The record of a change, which is committed together with the change.
+#   sink       A lasting consumer of events, such as a notification target. It reads the table `events`.
+#   watcher    A process whose clients listen for events now. It reads the table `watched_events`.
 
 from __future__ import annotations
 
@@ -33,7 +46,8 @@ _CURRENT = f"""SELECT seal({CHECKSUMMED["current"].columns})
     FROM current WHERE bucket_id = ?1 AND key = ?2
     UNION ALL SELECT FALSE{", NULL" * len(CurrentRow._fields)} FROM current_seals
     WHERE bucket_id = ?1 AND key = ?2 LIMIT 1"""
-"""Whether the row fits its seal, and the row. A seal without a row gives NULLs."""
+"""Selects whether the row matches its checksum (``seal`` in SQL), and then the fields of ``CurrentRow``. If
+only the checksum exists, these fields are NULL."""
 
 
 class Facts(NamedTuple):
@@ -45,7 +59,7 @@ class Facts(NamedTuple):
     followed: bool
     """Whether it has a document ``notification``."""
     tracked: bool = False
-    """Whether it ever had a replication configuration or a replica."""
+    """Whether it ever had a replication configuration, or a version that was replicated to it."""
     rules: Rules | None = None
     """The rules of its replication configuration."""
     annotated: bool = False
@@ -57,7 +71,7 @@ class Facts(NamedTuple):
 
 
 class Write(Protocol):
-    """A command that changes a key. Those of clients also have an ``origin``."""
+    """A command that changes a key. If a request caused it, it may also have an ``origin``."""
 
     id: str
     at: int
@@ -73,7 +87,7 @@ class Transaction:
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        begin_checksums(connection)
+        begin_checksums(connection)  # first: a row that is written without its checksum counts as damaged
         self.connection = connection
         self.seq = 0
         """Sequence number of the last command that changed the database."""
@@ -91,9 +105,9 @@ class Transaction:
         self.watches_all = False
         """Whether clients listen for the events of all buckets."""
         self.refused_key_prefix = ""
-        """No command may change a key with this beginning, because of the dialect of the store."""
+        """The dialect of the store forbids changes of keys with this prefix. Empty if it forbids none."""
         self.copied_buckets: frozenset[int] = frozenset()
-        """The sources of running snapshots and forks."""
+        """The ids of the buckets of which a snapshot or a fork is being copied."""
         self.usage = UsageCounters(connection)
         self._facts: dict[int, Facts] = {}
         """Facts about buckets by id. Cached, because every command needs them."""
@@ -105,23 +119,29 @@ class Transaction:
         """Read the counters from the database, and clear the cache, which may contain rolled-back facts."""
         self._facts.clear()
         self._event_seq = 0
+
+        # `gains` has the recent changes of the buckets' usage.
         self.seq, self.applied, self.level, gains = self.connection.execute(
             "SELECT seq, applied_index, feature_level, gains FROM state"
         ).fetchone()
         self.usage.load(gains, self.level)
         self.load_sinks()
         self.load_watches()
+
+        # A rollback may have undone the first use of a feature, and lowered the level again. So a value that
+        # is set in memory is read again at any level.
         if self.level >= COPY_LEVEL or self.copied_buckets:
             self.load_copies()
         if self.level >= DIALECT_LEVEL or self.refused_key_prefix:
             query = "SELECT max(value) FROM notes WHERE name = ?"
-            self.refused_key_prefix = self.connection.execute(query, (REFUSED_PREFIX,)).fetchone()[0] or ""
+            (prefix,) = self.connection.execute(query, (REFUSED_PREFIX,)).fetchone()
+            self.refused_key_prefix = prefix or ""
 
     def load_copies(self) -> None:
-        """Read which copies are running. They count for quotas."""
+        """Read which snapshots and forks are being copied."""
         rows = self.connection.execute("SELECT source FROM bucket_copies")
         self.copied_buckets = frozenset(source for (source,) in rows)
-        self.usage.forget_quotas()
+        self.usage.forget_quotas()  # running copies count for quotas, so the cached usage is outdated
 
     def load_watches(self) -> None:
         """Read whether all buckets are watched."""
@@ -132,7 +152,7 @@ class Transaction:
         """Read which events must be stored."""
         sinks = self.connection.execute("SELECT only_followed FROM sinks").fetchall()
         self.has_sinks = bool(sinks)
-        self.wants_all = (0,) in sinks
+        self.wants_all = any(only_followed == 0 for (only_followed,) in sinks)
 
     def save(self) -> None:
         """Write the counters to the database."""
@@ -158,7 +178,8 @@ class Transaction:
         if facts is None:
             if len(self._facts) >= MAX_BUCKETS:
                 self._facts.clear()
-            facts = self._facts[bucket] = self._read_facts(bucket)
+            facts = self._read_facts(bucket)
+            self._facts[bucket] = facts
         return facts
 
     def is_hidden(self, bucket: int) -> bool:
@@ -178,18 +199,25 @@ class Transaction:
         ).fetchone()
         if row is None:
             raise Refused(Reason.NO_SUCH_BUCKET)
-        documents = row[1].split(" ")
-        replication = self.document(bucket, REPLICATION) if REPLICATION in documents else None
+        name, document_names, versioning = row
+        documents = document_names.split(" ")
+
+        rules = None
+        if REPLICATION in documents:
+            configuration = self.document(bucket, REPLICATION)
+            if configuration is not None:
+                rules = read_rules(configuration)
+
         return Facts(
-            name=row[0],
-            versioning=row[2],
+            name=name,
+            versioning=versioning,
             locked="object-lock" in documents,
             followed=NOTIFICATION in documents,
             tracked=TRACKED in documents,
             watched=WATCHED in documents,
             has_restores=HAS_RESTORES in documents,
             annotated=ANNOTATED in documents,
-            rules=None if replication is None else read_rules(replication),
+            rules=rules,
         )
 
     def document(self, bucket: int, name: str) -> bytes | None:
@@ -211,11 +239,14 @@ class Transaction:
                 "ON CONFLICT (bucket_id, name) DO UPDATE SET body = excluded.body",
                 (bucket, name, body),
             )
+
+        # The row of the bucket lists the names of its documents.
         rows = checked_rows(db, "name", "bucket_documents", "bucket_id = ?1 ORDER BY name", (bucket,))
         check(db, "buckets", bucket)
         documents = " ".join(name for (name,) in rows)
         db.execute("UPDATE buckets SET documents = ? WHERE id = ?", (documents, bucket))
-        self.bucket_seq = self.seq
+
+        self.bucket_seq = self.seq  # after the commit, this makes all processes clear their caches
         self.forget_facts(bucket)
 
     def track(self, bucket: int) -> None:
@@ -228,12 +259,20 @@ class Transaction:
         self._facts.pop(bucket, None)
 
     def current(self, bucket: int, key: bytes) -> CurrentRow | None:
+        """The latest version of a key; ``None`` if it has none, or if that is a delete marker."""
         row = self.connection.execute(_CURRENT, (bucket, key)).fetchone()
         if row is None:
             return None
-        if not row[0]:
+
+        matches_checksum = row[0]
+        if not matches_checksum:
+            # This raises DamagedRow, unless the table is still getting its checksums.
             check(self.connection, "current", bucket, key)
-        return None if row[1] is None else CurrentRow(*row[1:])
+
+        seq = row[1]
+        if seq is None:  # only a checksum exists
+            return None
+        return CurrentRow(*row[1:])
 
     def event(
         self,
@@ -245,68 +284,69 @@ class Transaction:
         storage_class: str | None = None,
         replication: ReplicationFailure | None = None,
     ) -> None:
-        """Store an event of the command ``write``, if a sink or a watcher wants events of its bucket.
-
-        Call it after :meth:`next`. The event has the sequence number of the command. Further events of the
-        same command get numbers of their own.
-        """
+        """Store an event of the command ``write``, if a sink or watcher wants it. Call :meth:`next` first."""
         bucket = self.facts(write.bucket)
         if not (bucket.watched or self.has_sinks or self.watches_all):
             return
+
         request = getattr(write, "origin", None)
         failure = None if replication is None else replication.dump()
-        values = (name, bucket.name, write.key.encode(), size, etag, write.at, version)
+        change = (name, bucket.name, write.key.encode(), size, etag, write.at, version)
+
         if self.watches_all:
-            self._watched_event(ALL_BUCKETS, (*values, request, storage_class, failure))
+            self._store_for_watchers(ALL_BUCKETS, (*change, request, storage_class, failure))
         if bucket.watched:
-            self._watched_event(write.bucket, (*values, request, storage_class, failure))
-            request = request if bucket.followed else None  # it was recorded only for the watchers
-        if not (self.wants_all or (self.has_sinks and bucket.followed)):
+            self._store_for_watchers(write.bucket, (*change, request, storage_class, failure))
+            if not bucket.followed:
+                request = None  # the command has it only for the watchers
+
+        is_wanted_by_sink = self.wants_all or (self.has_sinks and bucket.followed)
+        if not is_wanted_by_sink:
             return
-        self._event_seq = self.next() if self.seq == self._event_seq else self.seq
-        # The client has a column of its own, because older releases read ``origin``.
+
+        # The seq is the primary key. The first event of a command shares the command's seq, and each further
+        # event takes a new one.
+        if self.seq == self._event_seq:
+            self.next()
+        self._event_seq = self.seq
+
+        # The client has its own column, because older releases read `origin`.
         origin, _, client = (request or "").partition(CLIENT_SEPARATOR)
-        has_headers = client and not name.startswith("s3:ObjectRemoved:")
+        headers = None
+        if client and not name.startswith("s3:ObjectRemoved:"):
+            headers = event_headers(self.connection, write.bucket, write.key, version)
         self.connection.execute(
             "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class, "
             "replication, client, headers) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (
-                self._event_seq,
-                name,
-                bucket.name,
-                write.key.encode(),
-                size,
-                etag,
-                write.at,
-                version,
-                origin or None,
-                storage_class,
-                failure,
-                client or None,
-                event_headers(self.connection, write.bucket, write.key, version) if has_headers else None,
-            ),
+            (self._event_seq, *change, origin or None, storage_class, failure, client or None, headers),
         )
 
     def bucket_event(self, name: str, bucket: str, at: int) -> None:
         """Store a bucket's creation or deletion, if all buckets are watched. Call it after :meth:`next`."""
         if self.watches_all:
-            self._watched_event(ALL_BUCKETS, (name, bucket, b"", 0, "", at, None, None, None, None))
+            self._store_for_watchers(ALL_BUCKETS, (name, bucket, b"", 0, "", at, None, None, None, None))
 
-    def _watched_event(self, bucket: int, values: tuple[object, ...]) -> None:
-        """It takes no sequence number: a release that ignores watches must assign the same ones."""
+    def _store_for_watchers(self, bucket: int, values: tuple[object, ...]) -> None:
+        """Store an event for the watchers of a bucket, and delete its oldest events above the limit."""
         db = self.connection
-        (last,) = db.execute(LAST_NUMBER, (bucket,)).fetchone()
-        if last is None:  # a salvage keeps the document, but no watches
+        (last_number,) = db.execute(LAST_NUMBER, (bucket,)).fetchone()
+        if last_number is None:  # no watch exists: a salvage keeps the document `watched`, but no watches
             return
+
+        # The event takes no new seq, because a release that ignores watches must assign the same seqs.
+        number = last_number + 1
         db.execute(
             "INSERT INTO watched_events (bucket_id, number, seq, name, bucket, key, size, etag, at, version, "
             "origin, storage_class, replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (bucket, last + 1, self.seq, *values),
+            (bucket, number, self.seq, *values),
         )
-        if (surplus := last + 1 - MAX_WATCHED_EVENTS) > 0:
+
+        surplus = number - MAX_WATCHED_EVENTS
+        if surplus > 0:
             db.execute("DELETE FROM watched_events WHERE bucket_id = ? AND number <= ?", (bucket, surplus))
 
     def put_inline(self, blob: str, data: bytes) -> None:
+        """Store the bytes of a small blob in the database."""
         self.connection.execute(
             "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), data)
         )

@@ -1,14 +1,22 @@
-"""Records which states the processes of a server are reading, so that the blobs of these states are kept.
+"""Records which states of the store are being read, so that the blobs of these states are not removed yet.
 
-The folder ``metadata.db-readers/`` has one file per process, which is locked while the process runs. It
-contains the oldest sequence number that the process is reading from. The writer maintains the file ``seq``
-there, with the last committed sequence number, that of the last change of a bucket, and the state of the
-writer.
-
-A reader writes its number before it reads a row. The number may be older than the state that it then reads,
-which only keeps blobs for longer. The process that removes garbage reads the last committed number before it
-reads the numbers of the readers: a reader that writes its number later sees at least that state.
+A *state* is named by its *seq*, the sequence number of its last command. A request *holds* the current state
+while it reads. The *horizon* is the oldest state that any process holds. A blob that a command has deleted
+may be removed once the horizon has reached the seq of that command. This module removes no blob itself.
 """
+
+# The processes share the folder `metadata.db-readers/`:
+#
+#   a file for each process   The oldest seq that the process holds. The file is locked while its process
+#                             runs. An unlocked file holds nothing, and is deleted.
+#   seq                       The last committed seq and the status of the writer, which maintains the file.
+#
+# Two orders make this safe without a common lock:
+#
+# - A reader publishes its seq before it reads a row. The seq may be older than the state that it then reads,
+#   which only keeps blobs for longer.
+# - `oldest` reads the last committed seq before it reads the seqs of the readers. A reader that publishes its
+#   seq too late for this sees at least that state, and so needs no blob that was deleted up to it.
 
 from __future__ import annotations
 
@@ -25,7 +33,7 @@ from bleepstore.storage.disk_files import file_calls, is_locked, open_lock, open
 
 _U64 = struct.Struct("Q")  # native, which is one store and one load: no process sees half a number
 NOBODY = (1 << 64) - 1
-"""The number of a process that reads nothing."""
+"""The seq that a process publishes while it reads nothing. It is higher than any real seq."""
 NO_SHARED_MEMORY = (
     "this file system has no shared mmap, which the database needs: set metadata.sqlite.path (in a cluster, "
     "metadata.raft.path) to a file on a local disk, or mount mergerfs with cache.files=auto-full"
@@ -33,6 +41,17 @@ NO_SHARED_MEMORY = (
 """mmap(2) fails with ENODEV there. mergerfs describes the option in its README, "page caching"."""
 BACKUP = "backup-"
 """Prefix of the files of processes that only make a backup, and send no commands."""
+
+# The positions of the numbers in the file `seq`. Each has a property below.
+_SEQ = 0
+_BUCKET_SEQ = 1
+_WRITER_FAILED = 2
+_IS_APART = 3
+_QUEUED = 4
+_LAG = 5
+_CURRENT_AT = 6
+_LEASE_END = 7
+_INITIAL_STATUS = (0,) * 8
 
 
 class ReadHorizon:
@@ -42,96 +61,101 @@ class ReadHorizon:
         folder.mkdir(mode=0o700, exist_ok=True)
         self._folder = folder
         self._path = folder / name
-        with contextlib.ExitStack() as stack:
-            self._file = stack.enter_context(open_locked(self._path))
-            stack.callback(self._path.unlink, missing_ok=True)
-            self._slot = stack.enter_context(_mapped(self._file, NOBODY))
-            self._seq_file = stack.enter_context(open_lock(folder / "seq", create=True))
-            self._seq = _mapped(self._seq_file, 0, 0, 0, 0, 0, 0, 0, 0)
-            stack.pop_all()
-        self._committed = memoryview(self._seq).cast("Q")
-        self._counts: dict[int, int] = {}
+
+        with contextlib.ExitStack() as undo_on_error:
+            self._file = undo_on_error.enter_context(open_locked(self._path))
+            undo_on_error.callback(self._path.unlink, missing_ok=True)
+            self._published = undo_on_error.enter_context(_mapped(self._file, NOBODY))
+            self._status_file = undo_on_error.enter_context(open_lock(folder / "seq", create=True))
+            self._status_map = _mapped(self._status_file, *_INITIAL_STATUS)
+            undo_on_error.pop_all()
+
+        self._status = memoryview(self._status_map).cast("Q")
+        self._holds: dict[int, int] = {}
+        """The number of holds in this process, by seq. Seqs only rise, so the first key is the oldest."""
 
     def close(self) -> None:
         """End all reads of this process. Idempotent."""
-        if not self._file.closed:
-            self._slot.close()  # Windows cannot delete a mapped file
-            self._path.unlink(missing_ok=True)
-            self._committed.release()
-            for opened in (self._file, self._seq, self._seq_file):
-                opened.close()
+        if self._file.closed:
+            return
+        self._published.close()  # first, because Windows cannot delete a mapped file
+        self._path.unlink(missing_ok=True)
+        self._status.release()  # a map cannot be closed while a view of it exists
+        self._file.close()
+        self._status_map.close()
+        self._status_file.close()
 
     @property
     def seq(self) -> int:
         """The last sequence number that the writer committed."""
-        return self._committed[0]
+        return self._status[_SEQ]
 
     @seq.setter
     def seq(self, seq: int) -> None:
-        self._committed[0] = seq
+        self._status[_SEQ] = seq
 
     @property
     def bucket_seq(self) -> int:
         """The seq of the last command that changed a bucket or a user. Until it changes, caches are valid."""
-        return self._committed[1]
+        return self._status[_BUCKET_SEQ]
 
     @bucket_seq.setter
     def bucket_seq(self, seq: int) -> None:
-        self._committed[1] = seq
+        self._status[_BUCKET_SEQ] = seq
 
     @property
     def writer_failed(self) -> bool:
         """Whether a commit has failed, so that it is unknown how much of the log is on the disk."""
-        return bool(self._committed[2])
+        return bool(self._status[_WRITER_FAILED])
 
     @writer_failed.setter
     def writer_failed(self, failed: bool) -> None:
-        self._committed[2] = int(failed)
+        self._status[_WRITER_FAILED] = int(failed)
 
     @property
     def is_apart(self) -> bool:
         """Whether this node of a cluster is out of service while others are not."""
-        return bool(self._committed[3])
+        return bool(self._status[_IS_APART])
 
     @is_apart.setter
     def is_apart(self, apart: bool) -> None:
-        self._committed[3] = int(apart)
+        self._status[_IS_APART] = int(apart)
 
     @property
     def queued(self) -> int:
         """Number of commands without an answer. The writer updates it every second."""
-        return self._committed[4]
+        return self._status[_QUEUED]
 
     @queued.setter
     def queued(self, commands: int) -> None:
-        self._committed[4] = commands
+        self._status[_QUEUED] = commands
 
     @property
     def lag(self) -> int:
         """Number of entries in a cluster's log that other nodes have applied and this node has not."""
-        return self._committed[5]
+        return self._status[_LAG]
 
     @lag.setter
     def lag(self, entries: int) -> None:
-        self._committed[5] = entries
+        self._status[_LAG] = entries
 
     @property
     def current_at(self) -> int:
-        """When this node of a cluster last had all writes of the other nodes, by the engine's own clock."""
-        return self._committed[6]
+        """The time when this node of a cluster last had all writes of the others, by the engine's clock."""
+        return self._status[_CURRENT_AT]
 
     @current_at.setter
     def current_at(self, time: int) -> None:
-        self._committed[6] = time
+        self._status[_CURRENT_AT] = time
 
     @property
     def lease_end(self) -> int:
-        """Until when this node of a cluster has all acknowledged writes, by the engine's own clock."""
-        return self._committed[7]
+        """The time until which this node of a cluster has all acknowledged writes, by the engine's clock."""
+        return self._status[_LEASE_END]
 
     @lease_end.setter
     def lease_end(self, time: int) -> None:
-        self._committed[7] = time
+        self._status[_LEASE_END] = time
 
     def reading(self) -> AbstractContextManager[None]:
         """A context that keeps the current state readable."""
@@ -139,22 +163,24 @@ class ReadHorizon:
 
     def hold(self) -> int:
         """Keep the current state readable; returns its seq for :meth:`release`."""
-        counts = self._counts
-        seq = self._committed[0]
-        counts[seq] = counts.get(seq, 0) + 1
-        if len(counts) == 1:
-            _U64.pack_into(self._slot, 0, seq)
+        holds = self._holds
+        seq = self._status[_SEQ]
+        holds[seq] = holds.get(seq, 0) + 1
+        if len(holds) == 1:  # otherwise an older seq is published, which protects this state too
+            _U64.pack_into(self._published, 0, seq)
         return seq
 
     def release(self, seq: int) -> None:
-        counts = self._counts
-        if counts[seq] > 1:
-            counts[seq] -= 1
+        """End one :meth:`hold`."""
+        holds = self._holds
+        if holds[seq] > 1:
+            holds[seq] -= 1
             return
-        del counts[seq]
-        if not self._file.closed:  # a body may end after its engine
-            # Sequence numbers only rise, so the first key of the dict is the oldest.
-            _U64.pack_into(self._slot, 0, next(iter(counts), NOBODY))
+
+        del holds[seq]
+        if not self._file.closed:  # the body of a response may end after the engine has stopped
+            oldest_held = next(iter(holds), NOBODY)
+            _U64.pack_into(self._published, 0, oldest_held)
 
     def is_alive(self, name: str) -> bool:
         """Whether the process whose file has (or had) this name is running."""
@@ -169,25 +195,35 @@ class ReadHorizon:
 
     def others(self) -> int:
         """Number of other processes of this server that have the store open."""
-        return sum(self.is_alive(path.name) for path in self._files() if not path.name.startswith(BACKUP))
+        names = [path.name for path in self._files_of_others() if not path.name.startswith(BACKUP)]
+        return sum(1 for name in names if self.is_alive(name))
 
-    def _files(self) -> list[Path]:
-        """The files of other processes. NFS and FUSE give removed files names that begin with a dot."""
-        own = ("seq", self._path.name)
-        return [path for path in self._folder.iterdir() if path.name not in own and path.name[0] != "."]
+    def _files_of_others(self) -> list[Path]:
+        ignored = ("seq", self._path.name)
+        # NFS and FUSE give removed files names that begin with a dot.
+        paths = self._folder.iterdir()
+        return [path for path in paths if path.name not in ignored and not path.name.startswith(".")]
 
     def oldest(self) -> int:
         """The oldest state that a process may be reading. Blobs deleted up to this seq can be removed."""
-        found = min(self.seq, next(iter(self._counts), NOBODY))
-        for path in self._files():
+        last_committed = self.seq  # before the seqs of the readers: see the top of this file
+        oldest_held_here = next(iter(self._holds), NOBODY)
+        horizon = min(last_committed, oldest_held_here)
+
+        for path in self._files_of_others():
             with contextlib.suppress(FileNotFoundError), open(path, "rb", opener=file_calls.open) as file:
-                if is_locked(file):
-                    data = file.read(_U64.size)
-                    found = min(found, _U64.unpack(data)[0] if len(data) == _U64.size else 0)
-                else:  # its process is dead
+                if not is_locked(file):  # its process is dead
                     with contextlib.suppress(PermissionError):  # on Windows, another program can keep it
                         path.unlink(missing_ok=True)
-        return found
+                    continue
+
+                data = file.read(_U64.size)
+                if len(data) == _U64.size:
+                    (held,) = _U64.unpack(data)
+                else:
+                    held = 0  # its process is starting and has written no seq yet, so keep all blobs
+                horizon = min(horizon, held)
+        return horizon
 
 
 class _Hold:
@@ -205,13 +241,14 @@ class _Hold:
         self._horizon.release(self._seq)
 
 
-def _mapped(file: IO[bytes], *values: int) -> mmap.mmap:
-    """Share the numbers in a file. ``values``: those of a new file."""
-    size = len(values) * _U64.size
-    length = os.fstat(file.fileno()).st_size  # older versions wrote fewer numbers
+def _mapped(file: IO[bytes], *initial: int) -> mmap.mmap:
+    """Map a file of numbers into shared memory. Numbers that it lacks get their ``initial`` values."""
+    size = len(initial) * _U64.size
+    existing_size = os.fstat(file.fileno()).st_size
     try:
-        if length < size:
-            file_calls.pwrite(file.fileno(), b"".join(map(_U64.pack, values))[length:], length)
+        if existing_size < size:  # the file is new, or an older release wrote fewer numbers
+            content = b"".join(map(_U64.pack, initial))
+            file_calls.pwrite(file.fileno(), content[existing_size:], existing_size)
         return mmap.mmap(file.fileno(), size)
     except OSError as error:
         text = NO_SHARED_MEMORY if error.errno == errno.ENODEV else error.strerror
