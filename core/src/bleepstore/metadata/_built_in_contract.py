@@ -12,7 +12,7 @@ from bleepstore.settings import Settings
 
 
 class BuiltInEngine(Protocol):
-    """It works on the path of a database, which this process need not have open."""
+    """Answers questions about a database by its path. This process need not have it open."""
 
     def preload(self) -> None:
         """Import the code that a server needs."""

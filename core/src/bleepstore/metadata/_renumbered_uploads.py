@@ -22,14 +22,17 @@ from bleepstore.metadata.records import UploadRecord
 async def note_renumbering(
     metadata: MetadataEngine, bucket: str, upload: UploadRecord, *, id: str, at: int
 ) -> None:
-    """Call this before the completion, so that no reader finds the completed upload without its note."""
+    """Record that an upload is completed with gaps in its part numbers.
+
+    Call this before the completion, so that no reader finds the completed upload without its note.
+    """
     if metadata.iam_seq is not None and not await is_renumbered(metadata, upload):
         documents = {RENUMBERED + upload.id: json.dumps([bucket, upload.key]).encode()}
         await metadata.apply(PutIamDocuments(id=id, at=at, documents=documents, unchanged={}))
 
 
 async def withdraw_note(metadata: MetadataEngine, upload: UploadRecord, *, id: str, at: int) -> None:
-    """Call this after a completion without gaps. An earlier attempt with gaps may have been refused."""
+    """Delete the note after a completion without gaps. A refused attempt with gaps may have left one."""
     with suppress(MetadataBusy, MetadataFull, MetadataUnavailable):  # the completion has succeeded
         if metadata.iam_seq is not None and await is_renumbered(metadata, upload):
             documents = {RENUMBERED + upload.id: None}

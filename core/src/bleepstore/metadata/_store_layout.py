@@ -27,7 +27,7 @@ def trial_file(database: Path) -> Path:
 
 
 def check_own_objects(database: Path, objects: Path | None) -> None:
-    """Raise ConfigError unless the objects of a trial are in its data directory, or it has none.
+    """Check that a trial has its objects in its data directory, or has none. Raises ConfigError.
 
     A trial has the id of its original, so the local backend would accept the original's folder.
     """

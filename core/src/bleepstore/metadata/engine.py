@@ -202,7 +202,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return nullcontext()
 
     async def check(self) -> None:
-        """Raise MetadataUnavailable if not even a deletion can be applied. Health probes call this."""
+        """Check that at least a deletion can be applied, for health probes. Raises MetadataUnavailable."""
         await self.bucket("")
 
     async def find_damage(self) -> Sequence[str]:
@@ -446,7 +446,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return None
 
     async def last_restore(self) -> int:
-        """When the store was last restored, in milliseconds, or 0. Older sessions end. Since API 2.6."""
+        """The time of the last restore, in milliseconds, or 0. Older sessions end. Since API 2.6."""
         return 0
 
     # users, groups and policies

@@ -12,7 +12,10 @@ V = TypeVar("V")
 
 
 class IamCache(Generic[K, V]):
-    """It is emptied when ``iam_seq`` changes or it is full, and keeps nothing without ``iam_seq``."""
+    """A cache that is emptied when ``iam_seq`` changes or it is full.
+
+    Without ``iam_seq`` it keeps nothing.
+    """
 
     def __init__(self, max_size: float = math.inf) -> None:
         self._max_size = max_size
@@ -20,7 +23,10 @@ class IamCache(Generic[K, V]):
         self._entries: dict[K, V] = {}
 
     def entries(self, metadata: MetadataEngine) -> dict[K, V]:
-        """Get them before a read, and add its result to them. So a result that is outdated is discarded."""
+        """The valid entries.
+
+        Get them before a read, and add its result to them. An outdated result is then discarded.
+        """
         seq = metadata.iam_seq
         if seq is None or seq != self._seq or len(self._entries) >= self._max_size:
             self._entries = {}

@@ -137,7 +137,7 @@ def matches(rule: ParsedLifecycleRule, version: Version) -> bool:
 
 
 def due(rule: ParsedLifecycleRule, version: Version, day: int = DAY) -> int | None:
-    """When a rule expires a version that matches its filter. ``None``: not in its current state."""
+    """The time when a rule expires a version that matches its filter; ``None`` if not in its present state."""
     if version.since is not None:
         if rule.old_days is None or version.newer < rule.newest:
             return None
@@ -166,7 +166,7 @@ class Rules:
         *,
         day: int = DAY,
     ) -> None:
-        """``day``: the length of a day in milliseconds."""
+        """Index the rules by their filters. ``day`` is the length of a day in milliseconds."""
         self.day = day
         self.all = tuple(rules)
         self.disabled = tuple(disabled)
@@ -279,7 +279,10 @@ def read_rules(stored: bytes, day: int = DAY) -> Rules:
 
 
 async def read_rules_in_turns(stored: bytes, day: int) -> Rules:
-    """:func:`read_rules` for the event loop: parsing a thousand rules takes a tenth of a second."""
+    """Parse rules like :func:`read_rules`, but in turns with the other work of the event loop.
+
+    Parsing a thousand rules takes a tenth of a second.
+    """
     rules = _cached.get((stored, day))
     if rules is not None:
         return rules

@@ -176,7 +176,7 @@ class Usage(Value):
         return self.bytes + self.part_bytes + self.overhead
 
     def check(self, objects: int, size: int) -> None:
-        """Raise Refused QUOTA_EXCEEDED if a write that adds ``objects`` and ``size`` bytes exceeds a quota.
+        """Check that ``objects`` and ``size`` more bytes fit the quota. Raises Refused QUOTA_EXCEEDED.
 
         A write that adds nothing is never refused: a bucket over its quota can be made smaller.
         """
@@ -336,7 +336,7 @@ class DeleteMarker(NamedTuple):
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class Segment(HashableValue):
-    """``length`` bytes of a blob from ``offset``. An object is its segments in order."""
+    """A range of a blob: ``length`` bytes from ``offset``. An object is its segments in order."""
 
     blob: str
     blob_size: int

@@ -80,7 +80,7 @@ class RecordAttempt(Command):
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level
-        """Older releases do not know ``reason``."""
+        """The feature level. Older releases do not know ``reason``."""
         return REASON_LEVEL if self.reason else REPLICATION_LEVEL
 
 

@@ -95,7 +95,7 @@ def read_rules(document: bytes) -> Rules:
 
 
 def target_name(arn: str) -> str:
-    """``NAME`` of ``arn:aws:s3:::NAME``, or of MinIO's ``arn:minio:replication::ID:NAME``."""
+    """The ``NAME`` of ``arn:aws:s3:::NAME``, or of MinIO's ``arn:minio:replication::ID:NAME``."""
     return arn.rpartition(":")[2]
 
 
@@ -124,7 +124,7 @@ def rule_of(rule: shapes.ReplicationRule) -> ParsedReplicationRule:
 
 
 def _is_enabled(switch: Any, *, default: bool = False) -> bool:
-    """``switch``: an element with a ``Status``, or ``None``."""
+    """Whether the ``Status`` of an optional element is ``Enabled``."""
     return default if switch is None else bool(switch.status == ENABLED)
 
 

@@ -21,11 +21,11 @@ class UsageReads:
         return Usage(owner=owner, bucket=bucket)
 
     async def usages(self, buckets: Sequence[BucketRecord]) -> Sequence[Usage]:
-        """:meth:`usage` of each of these buckets."""
+        """The :meth:`usage` of each of these buckets."""
         return [await self.usage(bucket.owner, bucket.id) for bucket in buckets]
 
     async def quotas(self, bucket: BucketRecord) -> Sequence[Usage]:
-        """:meth:`usage` of the bucket and of its owner, each only if it has a quota."""
+        """The :meth:`usage` of the bucket and of its owner, each only if it has a quota."""
         both = [await self.usage(bucket.owner, one) for one in (bucket.id, 0)]
         return [used for used in both if used.limited]
 

@@ -67,7 +67,7 @@ class Word(NamedTuple):
     """The folded text, split at each ``*``. Only the first and the last piece can be empty."""
 
     def is_in(self, key: str) -> bool:
-        """``key``: folded."""
+        """Whether the word matches a key, which must be the result of :func:`fold`."""
         if len(self.pieces) == 1:
             return self.pieces[0] in key
         first, *middle, last = self.pieces

@@ -93,7 +93,7 @@ def after_restore(
 
 
 def _jump_ahead(database: sqlite3.Connection, now: int) -> int:
-    """Raise the sequence number to at least the time in microseconds, and return it.
+    """Advance the sequence number to at least the time in microseconds, and return it.
 
     So the numbers of the lost state are usually not used again, and earlier releases, whose sequencer is only
     this number, usually keep the order of events. The result stays below 2**53, the limit of numbers in
@@ -126,13 +126,13 @@ def _record_restore(database: sqlite3.Connection, seq: int, now: int) -> int:
 
 
 def _end_sessions_of_users(database: sqlite3.Connection, now: int) -> None:
-    """The seal of a session depends on the ``seq`` of its key. So this also works in release 0.4."""
+    # A session token is valid for only one `seq` of its access key. So this also works in release 0.4.
     if database.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone():
         database.execute("UPDATE iam SET seq = ? WHERE name GLOB ?", (now * 1000, key_document("*")))
 
 
 def _suspend_jobs(database: sqlite3.Connection, now: int) -> Sequence[WaitingJob]:
-    """Dry runs, and jobs that only have to write their report, are not changed."""
+    """Suspend the unfinished jobs, except dry runs and jobs that only have to write their report."""
     if not database.execute("SELECT 1 FROM sqlite_master WHERE name = 'jobs'").fetchone():
         return ()
     rows = database.execute(

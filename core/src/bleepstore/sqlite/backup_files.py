@@ -48,7 +48,9 @@ _KINDS = {
 
 
 def check_backup_files(folder: Path, *, with_blobs: bool = False, to_restore: bool = False) -> None:
-    """Raises MetadataFailed with the path of the first odd file, and OSError. Files may be missing.
+    """Check that the existing files of a backup have the expected types and sizes.
+
+    Raises MetadataFailed with the path of the first odd file, and OSError.
 
     ``with_blobs``: also check the type of each blob's file. Otherwise the caller must do that.
     ``to_restore``: the caller writes no backup there, so ``objects`` may be a link of root or of this user.
@@ -72,7 +74,7 @@ def check_backup_files(folder: Path, *, with_blobs: bool = False, to_restore: bo
 
 
 def _check_database_file(entry: os.DirEntry[str]) -> None:
-    """SQLite reads the logs next to a database, and writes its ``-shm`` file even if it only reads."""
+    # SQLite reads the logs next to a database, and writes its ``-shm`` file even if it only reads.
     _require(entry, stat.S_IFREG)
     status = entry.stat(follow_symlinks=False)
     if entry.name in (f"{_DATABASE}-wal", f"{_DATABASE}-journal") and status.st_size:
@@ -85,12 +87,12 @@ def _check_database_file(entry: os.DirEntry[str]) -> None:
 
 
 def _links(entry: os.DirEntry[str]) -> int:
-    """On Windows, the status of an entry lacks this number."""
+    """The number of hard links. On Windows, the status of an entry lacks it."""
     return os.lstat(entry.path).st_nlink
 
 
 def _stated_size(database: str) -> int:
-    """See https://www.sqlite.org/fileformat2.html#the_database_header."""
+    """The size in the header: https://www.sqlite.org/fileformat2.html#the_database_header."""
     with Path(database).open("rb") as file:
         header = file.read(32)
     page_size = int.from_bytes(header[16:18])
@@ -125,7 +127,8 @@ def _check_objects(objects: os.DirEntry[str], *, with_blobs: bool) -> None:
 
 
 def _check_blobs(folder: os.DirEntry[str]) -> None:
-    """Folders with other names are ignored: some file servers create them."""
+    """Check that the blobs are regular files."""
+    # Folders with other names are ignored: some file servers create them.
     for entry in _content(folder):
         if not entry.is_dir(follow_symlinks=False) or _BLOB_FILE.fullmatch(entry.name):
             _require(entry, stat.S_IFREG)
@@ -148,7 +151,7 @@ def _require_small(entry: os.DirEntry[str]) -> None:
 
 
 def _require(entry: os.DirEntry[str], expected: int) -> None:
-    """It usually needs no system call, because the listing has the type."""
+    """Check the type of a file. It usually needs no system call, because the listing has the type."""
     if not (entry.is_dir if expected == stat.S_IFDIR else entry.is_file)(follow_symlinks=False):
         actual = stat.S_IFMT(entry.stat(follow_symlinks=False).st_mode)
         kind = _KINDS.get(actual, "a device")
@@ -158,7 +161,7 @@ def _require(entry: os.DirEntry[str], expected: int) -> None:
 
 
 def _is_junction(entry: os.DirEntry[str]) -> bool:
-    """Windows lists such a link as a folder."""
+    # Windows lists such a link as a folder.
     with contextlib.suppress(FileNotFoundError):
         return getattr(entry.stat(follow_symlinks=False), "st_reparse_tag", 0) == _JUNCTION
     return False

@@ -105,7 +105,7 @@ class Checkpoints:
     """Runs all checkpoints of the database to which the connection ``writing`` writes."""
 
     def __init__(self, path: Path, writing: sqlite3.Connection, reserve: DiskReserve) -> None:
-        """The ``reserve`` is given up if the database cannot grow."""
+        # The ``reserve`` is given up if the database cannot grow.
         self._writing = writing
         self._reserve = reserve
         writing.execute("PRAGMA wal_autocheckpoint = 0")
@@ -145,7 +145,7 @@ class Checkpoints:
         self._connection.close()
 
     def committed(self) -> None:
-        """The writer calls this after each COMMIT, before the next transaction."""
+        """Count a commit, and run a due checkpoint. The writer calls this before its next transaction."""
         if self._commits == 0:
             self._note.folded()
         self._commits += 1
@@ -169,7 +169,7 @@ class Checkpoints:
             self._due = 0
 
     def _needs_checkpoint(self) -> bool:
-        """On a disk with little space, the log must not take what the database or the objects need."""
+        # On a disk with little space, the log must not take what the database or the objects need.
         if self._growth() > (0 if self._failing else GROWTH):
             return True
         if is_long := Path(f"{self._path}-wal").stat().st_size > LOG_BYTES:
@@ -220,7 +220,7 @@ class Checkpoints:
                 delay = 0.0  # continue at once with the newer commits, which takes less time
 
     def _data_version(self) -> int | None:
-        """Returns ``None`` if the database cannot be read. The next checkpoint then reports the error."""
+        """SQLite's ``data_version``; ``None`` after an error, which the next checkpoint then reports."""
         try:
             return int(self._connection.execute("PRAGMA data_version").fetchall()[0][0])
         except sqlite3.Error:

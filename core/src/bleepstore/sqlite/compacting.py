@@ -87,7 +87,7 @@ def _check_room(path: Path, connection: sqlite3.Connection) -> None:
 
 
 def _check_intact(path: Path) -> None:
-    """A rebuild would drop the unreachable rows, which a salvage can still find."""
+    """Refuse a damaged database. A rebuild would drop unreachable rows, which a salvage can still find."""
     if (finding := first_damage(path)) is not None:
         Problems(path.parent).record(damaged_metadata(finding))
         raise MetadataFailed(f"{path}: is damaged ({finding}), so it was not compacted: {SALVAGE}")

@@ -60,7 +60,7 @@ def has_inherited_token(path: Path) -> bool:
 
 
 def check_user(path: Path) -> None:
-    """Raises :class:`MetadataFailed` if this process runs as another user than the server that made ``path``.
+    """Check that this process has the same user as the server that made ``path``. Raises MetadataFailed.
 
     The server could not read the files that this process makes.
     """
@@ -78,7 +78,7 @@ def is_own(path: Path) -> bool:
 
 
 def check_store(path: Path, token: str) -> None:
-    """Raises :class:`MetadataFailed` if a worker that is started later does not find the store of its server.
+    """Check that a worker that is started later finds the store of its server. Raises MetadataFailed.
 
     Otherwise it would make a new, empty store, for example if another file system was mounted over the data.
     """

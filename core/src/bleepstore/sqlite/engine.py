@@ -85,7 +85,10 @@ class SqliteEngine(SqliteReads):
     """Metadata in one SQLite file, written by one process and read by all workers."""
 
     def __init__(self, path: Path, *, durable: bool = True, token: str | None = None) -> None:
-        """Processes with the same ``token`` share the directory. The default is from the environment."""
+        """Create an engine.
+
+        Processes with the same ``token`` share the directory. The default is from the environment.
+        """
         self._path = path
         self._durable = durable
         self._token = token or directory_locks.server_token()
@@ -339,7 +342,7 @@ class SqliteEngine(SqliteReads):
         log.warning("the database was reopened and accepts writes again")
 
     async def check(self) -> None:
-        """Raises MetadataUnavailable if writes are known to fail. Does not write itself."""
+        """Check, without writing, that writes are not known to fail. Raises MetadataUnavailable."""
         fault = self._place.fault()
         if fault is None and self._horizon.writer_failed:
             fault = "metadata is read-only because a commit failed, until the database can be reopened"

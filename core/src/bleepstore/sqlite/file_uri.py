@@ -8,7 +8,8 @@ from urllib.parse import quote
 
 
 def file_uri(path: Path) -> str:
-    """It replaces ``Path.as_uri``, which since Python 3.14 imports an HTTP client of several MB."""
+    """The ``file:`` URI of a path."""
+    # `Path.as_uri` imports an HTTP client of several MB since Python 3.14.
     absolute = path.absolute()
     name = quote(os.fsencode(absolute.as_posix()), safe="/:" if absolute.drive else "/")
     # The server of a UNC path stays in the path, because SQLite refuses a host.

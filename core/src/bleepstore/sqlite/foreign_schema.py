@@ -82,7 +82,7 @@ def check_schema(database: Path) -> Sequence[ForeignObject]:
 
 
 def _read_schema(database: Path, *, with_limits: bool) -> Sequence[ForeignObject] | None:
-    """Returns ``None`` if the schema is damaged."""
+    """The foreign objects of a database file; ``None`` if its schema is damaged."""
     uri = f"{file_uri(database)}?mode=ro&immutable=1"
     with contextlib.closing(sqlite3.connect(uri, uri=True)) as connection:
         if with_limits:
@@ -99,7 +99,7 @@ def _read_schema(database: Path, *, with_limits: bool) -> Sequence[ForeignObject
 
 
 def foreign_objects(database: sqlite3.Connection) -> Sequence[ForeignObject]:
-    """Raises sqlite3.Error."""
+    """The objects of the schema that are unknown or have an unexpected definition. Raises sqlite3.Error."""
     foreign = []
     rows = database.execute(
         "SELECT CAST(type AS BLOB), CAST(name AS BLOB), CAST(sql AS BLOB) FROM sqlite_master "

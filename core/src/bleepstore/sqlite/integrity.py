@@ -29,7 +29,7 @@ def record_damage(database: Path, error: BaseException) -> None:
 
 
 def record_hidden_damage(database: Path) -> None:
-    """Call this before rows are sealed again. A scrub then finds no damage, although it still exists."""
+    """Record that new checksums will hide the reported damage from a scrub. Call it before rows get them."""
     problems = Problems(database.parent)
     for damage in problems.recorded(DAMAGED_METADATA):
         hidden = Problem(

@@ -63,7 +63,7 @@ class KeyRow(NamedTuple):
 
 
 def query_of(database: sqlite3.Connection) -> Query:
-    """The query blocks the event loop, so only command-line tools may use it."""
+    """A query function for a connection. It blocks the event loop, so only command-line tools may use it."""
 
     async def query(statement: str, values: Any) -> Sequence[Any]:
         return database.execute(statement, values).fetchall()
@@ -94,7 +94,10 @@ def _text(value: bytes | None) -> str:
 def judge_keys(
     keys: Mapping[DataKey, int], checksums: Mapping[str, str], directory: Path | None
 ) -> list[KeyRow]:
-    """``keys`` has each key's ``seq``, and is sorted by it. ``checksums`` has the stored ones, by key id."""
+    """Decide for each data key whether it is intact.
+
+    ``keys`` has each key's ``seq``, and is sorted by it. ``checksums`` has the stored ones, by key id.
+    """
     stored = _compare(keys, checksums)
     if len(keys) == len(checksums) and all(state == "intact" for state in stored):
         return [KeyRow(key, "intact", checksums[key.id], seq=seq) for key, seq in keys.items()]
@@ -118,7 +121,8 @@ def judge_keys(
 
 
 def _compare(keys: Collection[DataKey], checksums: Mapping[str, str]) -> list[State]:
-    """An earlier release adds a key before it wraps others again. So their checksums may be outdated."""
+    """Compare keys with their checksums."""
+    # An earlier release adds a key before it wraps others again. So their checksums may be outdated.
     last_added = max((at for at, key in enumerate(keys) if key.id not in checksums), default=-1)
     states: list[State] = []
     for at, key in enumerate(keys):

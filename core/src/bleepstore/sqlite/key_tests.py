@@ -50,7 +50,7 @@ class KeyTests:
         settings: EncryptionSettings,
         provider: Callable[[str], KeyProvider] | None = None,
     ) -> None:
-        """The blobs are in ``storages``. Without ``provider``, no key service is asked."""
+        """Prepare tests with the blobs in ``storages``. Without ``provider``, no key service is asked."""
         self._query = query
         self._storages = storages
         self._local = LocalProvider(settings)
@@ -123,7 +123,10 @@ class KeyTests:
         return b""
 
     async def _service_unwraps(self, key: DataKey) -> bool | None:
-        """A refusal means damage only if the service can use the same KMS key for another secret."""
+        """Whether the key service can unwrap a key; ``None`` if that cannot be tested.
+
+        A refusal means damage only if the service can use the same KMS key for another secret.
+        """
         if self._provider is None:
             return None
         arn = key.provider_key

@@ -39,7 +39,7 @@ class DatabasePath:
         self._was_kept = True
 
     def remember(self) -> None:
-        """Call this when the database was opened: remembers which file is at the path."""
+        """Remember which file is at the path. Call this after the database was opened."""
         self._identity = identity(self._path)
 
     def fault(self) -> str | None:
@@ -49,7 +49,10 @@ class DatabasePath:
         return MOVED % self._path
 
     def check(self) -> None:
-        """Call this before a file is opened or made there. Raises MetadataBusy."""
+        """Check that the database is at its path, before a file is opened or made there.
+
+        Raises MetadataBusy.
+        """
         fault = self.fault()
         if fault is not None:
             raise MetadataBusy(fault)

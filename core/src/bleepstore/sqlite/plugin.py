@@ -69,7 +69,7 @@ async def find_full_disks(services: Services) -> Iterable[Problem]:
 
 
 async def find_failed_locks(services: Services) -> Iterable[Problem]:
-    """A running server has a claim only in folders whose locks do not work."""
+    """Report the folders whose locks do not work. A running server has a claim only in these."""
     from bleepstore.sqlite.claims import REMEDY, claims_of
 
     settings = services.settings
@@ -99,7 +99,7 @@ class SqlitePlugin:
     requires_api = API_VERSION
 
     def _built_in_engine(self) -> BuiltInEngine:
-        """The kernel calls this even if the plugin is disabled, so it is not a hook."""
+        # The kernel calls this even if the plugin is disabled, so it is not a hook.
         from bleepstore.sqlite import _kernel_answers
 
         return _kernel_answers

@@ -178,14 +178,14 @@ class Reader:
             raise self._unavailable(error) from error
 
     def check(self, table: str, *key: Any) -> None:
-        """Raises MetadataDamaged. See :func:`seals.check`. Call it after the read, for few rows."""
+        """Run :func:`row_checksums.check` after a read of few rows. Raises MetadataDamaged."""
         try:
             check(self._connection, table, *key)
         except sqlite3.Error as error:
             raise self._unavailable(error) from error
 
     def check_where(self, table: str, where: str, values: Any) -> None:
-        """Raises MetadataDamaged. See :func:`seals.check_where`. Call it after the read, for few rows."""
+        """Run :func:`row_checksums.check_where` after a read of few rows. Raises MetadataDamaged."""
         try:
             check_where(self._connection, table, where, values)
         except sqlite3.Error as error:

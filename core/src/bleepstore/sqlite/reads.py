@@ -156,13 +156,13 @@ class SqliteReads(MetadataEngine):
         return await self._reader.long(lambda db: [_usage(db, owner, bucket) for owner, bucket in holders])
 
     async def quotas(self, bucket: BucketRecord) -> Sequence[Usage]:
-        """This is a point read if there is no quota."""
+        # This is a point read if there is no quota.
         if not self._reader.has_quota(bucket.owner, bucket.id):
             return ()
         return await super().quotas(bucket)
 
     async def over_quota(self) -> Sequence[Usage]:
-        """Reads all versions if the store does not count their overhead yet."""
+        # This reads all versions if the store does not count their overhead yet.
         found = []
         limited = await self._reader.rows("SELECT owner, bucket_id FROM usage WHERE max_bytes IS NOT NULL")
         for used in await self._usages(limited):

@@ -42,7 +42,7 @@ def find_contradictions(database: sqlite3.Connection) -> Sequence[str]:
 
 
 def _find_wrong_references(database: sqlite3.Connection) -> Sequence[str]:
-    """All references to a blob are read by one statement, so that concurrent writes do not matter."""
+    # All references to a blob are read by one statement, so that concurrent writes do not matter.
     tables = dict.fromkeys(("current", "history", "segments"), "token IS NULL")
     if database.execute("SELECT 1 FROM sqlite_master WHERE name = 'annotations'").fetchone():
         tables["annotations"] = "TRUE"

@@ -270,7 +270,7 @@ IS_ENCRYPTED = "json_extract(attributes, '$[4][1]') > 0"
 
 
 def dump_attributes(attributes: Attributes) -> str:
-    """``[headers, metadata, storage class, checksum]`` as JSON.
+    """Encode ``[headers, metadata, storage class, checksum]`` as JSON.
 
     Encrypted objects have a fifth item: the fields of :class:`Encryption`, without defaults at the end.
     """
@@ -303,7 +303,7 @@ def load_attributes(text: str) -> Attributes:
 
 
 def dump_checksum(checksum: Checksum | None) -> str | None:
-    """``ALGORITHM TYPE VALUE``."""
+    """Encode a checksum as ``ALGORITHM TYPE VALUE``."""
     return None if checksum is None else f"{checksum.algorithm} {checksum.type} {checksum.value}"
 
 

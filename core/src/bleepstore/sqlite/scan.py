@@ -189,7 +189,7 @@ class Scan:
         return connection
 
     def _connect_with_low_priority(self) -> sqlite3.Connection:
-        """Called in the connection's thread, which gets a lower priority, because requests come first."""
+        """Connect, and lower the priority of the connection's thread, because requests come first."""
         if sys.platform == "linux":  # on other systems, the whole process would get it
             os.nice(NICENESS)
         return self._connect()
@@ -273,7 +273,7 @@ class Scan:
         ]
 
     async def _has_annotations(self) -> bool:
-        """A backup of an older store lacks their table."""
+        # A backup of an older store lacks the table.
         return bool(await self.rows("SELECT 1 FROM state WHERE feature_level >= ?", (ANNOTATION_LEVEL,)))
 
     async def is_counted(self, bucket: BucketRecord) -> bool:
@@ -317,7 +317,7 @@ class Scan:
     async def search(
         self, bucket: int, search: Search, after: str, seconds: float, words: str = ""
     ) -> FoundObjects:
-        """See :meth:`bleepstore.metadata.MetadataEngine.search` and ``search_words``."""
+        """Search the keys of a bucket, for ``MetadataEngine.search`` and ``search_words``."""
         from bleepstore.sqlite.listings.key_search import search_slice, search_slice_for_words
 
         async with self._searches[current_holder()], self._connection(self._connect_with_low_priority) as db:

@@ -125,13 +125,13 @@ def open_writer(
 
 
 def _seals_a_table_again(connection: sqlite3.Connection) -> bool:
-    """Whether seals will be replaced. A fill that was interrupted inside a table only goes on."""
+    """Whether checksums will be replaced. A backfill that was interrupted inside a table only continues."""
     query = f"{TRUSTED} AND (tables = {len(CHECKSUMMED)} OR k1 IS NOT NULL)"
     return has_checksum_tables(connection) and connection.execute(query).fetchone() is None
 
 
 def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:
-    """Returns whether there was room for them."""
+    """Add the checksum tables. Returns whether the disk had space for them."""
     disk = shutil.disk_usage(path.parent)
     if disk.free < ROOM_FOR_SEALS:
         return False

@@ -75,7 +75,7 @@ class Shrinking:
         connect: Callable[[], sqlite3.Connection],
         apply: Callable[..., Awaitable[int]],
     ):
-        """``query`` reads with an existing connection, because each further one takes 0.3 MB.
+        """Prepare the task. ``query`` reads with an existing connection, as each further one takes 0.3 MB.
 
         ``connect`` opens a connection that can write, for a rebuild. ``apply`` runs a command.
         """
@@ -85,7 +85,7 @@ class Shrinking:
         self._apply = apply
 
     async def run(self) -> None:
-        """Runs until it is cancelled."""
+        """Return free pages to the disk until the task is cancelled."""
         checks = 0  # since pages were returned, while the file still has them
         while self._pragma("auto_vacuum") == INCREMENTAL:
             await asyncio.sleep(INTERVAL)
@@ -117,7 +117,7 @@ class Shrinking:
             await in_thread(connection, connection.execute, "VACUUM")
 
     async def _cause_checkpoint(self) -> None:
-        """A checkpoint truncates the file, and the next one runs after two transactions."""
+        # A checkpoint truncates the file, and the next one runs after two transactions.
         for _ in range(2):
             await self._apply(Shrink(id="", at=0, seconds=0))
 

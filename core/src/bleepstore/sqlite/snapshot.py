@@ -53,7 +53,7 @@ class SnapshotEngine(SqliteReads):
     """A file with the whole database, from :meth:`attach` until :meth:`stop`."""
 
     def __init__(self, path: Path, why: str, *, is_checked: bool = False, durable: bool = True) -> None:
-        """``why`` is the reason why no server may write to the store.
+        """Create a read-only engine. ``why`` is the reason why no server may write to the store.
 
         ``is_checked``: if it is a backup, the caller has checked its files and its schema.
 

@@ -44,7 +44,9 @@ class DamagedLog(MetadataFailed):
 
 
 def check_log(database: Path, *, durable: bool) -> None:
-    """Raises DamagedLog or OSError. No process may write to the database during the call.
+    """Check that damage in the write-ahead log hides no synced commit. Raises DamagedLog or OSError.
+
+    No process may write to the database during the call.
 
     ``durable``: the writer has synced each commit.
     """
@@ -66,7 +68,7 @@ def check_log(database: Path, *, durable: bool) -> None:
 
 
 def check_log_unless_served(database: Path, *, durable: bool) -> None:
-    """Commands call this before they open the database directly. A running server has checked its log."""
+    """Run :func:`check_log` before a command opens the database, unless a running server has done so."""
     role = database.with_name(f"{database.name}-writer")
     if has_writer(role):
         return
@@ -99,7 +101,7 @@ def _ignored_frames(database: Path) -> Sequence[Frame]:
 
 
 def _ends_commit(frame: Frame) -> bool:
-    """If a sector ends before the salt of a torn frame, the mark of a commit may be from an older log."""
+    # If a sector ends before the salt of a torn frame, the mark of a commit may be from an older log.
     is_split = (frame.at - FRAME_HEADER.size + 8) % SECTOR == 0
     return frame.pages > 0 and (frame.is_valid or (frame.page > 0 and not is_split))
 

@@ -38,7 +38,7 @@ _BLOB = re.compile(r"\b[0-9a-f]{32}\b")
 
 
 class _Found(NamedTuple):
-    """``Problem.state``: where the damage is."""
+    """The place of the damage, which is stored as ``Problem.state``."""
 
     blob: str
     """Empty if it is not known."""
@@ -88,7 +88,7 @@ def record_failed_read(x: Exchange, fault: StorageFault) -> None:
 
 
 def record_damaged_replica(services: Services, detail: str) -> None:
-    """If an object in the database of a node is damaged, the other nodes have it whole."""
+    """In a cluster, record a damaged inline object as damaged metadata: the other nodes have it intact."""
     if services.metadata.replicated:
         services.problems.record(damaged_metadata(detail))
 
@@ -177,7 +177,7 @@ async def _check(services: Services, found: _Found) -> Literal["damaged", "repla
 
 
 def _content(record: ObjectRecord) -> str:
-    """It changes when the object gets other data."""
+    """A text that changes when the object gets different data."""
     return f"{record.blob}/{record.segments}/{record.etag}"
 
 

@@ -62,7 +62,7 @@ class FollowingSink(EventSink):
         """Called after ``events`` were dropped, because they had waited too long."""
 
     async def deliver(self, events: Sequence[Event]) -> None:
-        """This method is not used: see :meth:`follow`."""
+        """Fail, because :meth:`follow` delivers the events instead."""
         raise NotImplementedError
 
 
@@ -96,7 +96,7 @@ class NewSinks:
         self.names = [sink.name for sink in sinks]
 
     async def add(self, services: Services) -> None:
-        """Removes no sink. Raises the errors of the metadata engine."""
+        """Register the new sinks, and remove none. Raises the errors of the metadata engine."""
         if sinks := self._sinks:
             stored, names = await services.metadata.event_backlogs(), {sink.name for sink in sinks}
             if not names <= (known := {one.sink for one in stored}):
@@ -162,7 +162,7 @@ def _follow_events(services: Services, sinks: Sequence[EventSink], removed: Coll
 
 
 async def _apply_if_room(services: Services, command: Command) -> bool:
-    """Returns ``False`` if the disk is full."""
+    """Apply a command. Returns ``False`` if the disk is full."""
     try:
         await services.metadata.apply(replace(command, **services.stamp()))
     except MetadataFull:

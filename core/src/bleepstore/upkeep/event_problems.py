@@ -16,7 +16,8 @@ REMOVED = "It was removed from the configuration while they were waiting."
 
 
 def sink_failing(sink: str, error: Exception) -> Problem:
-    """The message of a plugin's error can contain a secret, so only its type is shown."""
+    """The problem of a failing sink."""
+    # The message of a plugin's error can contain a secret, so only its type is shown.
     return Problem(
         kind=SINK_FAILING,
         subject=sink,
@@ -27,7 +28,8 @@ def sink_failing(sink: str, error: Exception) -> Problem:
 
 
 def record_dropped(services: Services, sink: str, cause: str) -> None:
-    """The text has no number, so that further drops do not write the record again."""
+    """Record that events were dropped."""
+    # The text has no number, so that further drops do not write the record again.
     name = sink.removeprefix(SINK_PREFIX)
     noun = "event sink" if name == sink else "notification target"
     services.problems.record(

@@ -94,7 +94,8 @@ async def _counts(metadata: MetadataEngine, sink: str) -> Counter[str]:
 
 
 async def _counts_by_reading(metadata: MetadataEngine, sink: str) -> Counter[str]:
-    """This is slower, but stays right if buckets were deleted and other accounts have taken their names."""
+    """Count the events of each account by reading them."""
+    # This is slower, but stays right if buckets were deleted and other accounts have taken their names.
     owners = EventOwners(metadata)
     counts = Counter[str]()
     after = 0

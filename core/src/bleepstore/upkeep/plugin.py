@@ -62,7 +62,7 @@ class CleanupPlugin:
 
 
 async def _finish_copies(services: Services) -> None:
-    """It imports nothing until a snapshot or a fork is unfinished."""
+    """Finish snapshots and forks. It imports nothing until one is unfinished."""
     metadata = services.metadata
     seq = None
     services.report("copies", "nothing to do")
@@ -75,7 +75,7 @@ async def _finish_copies(services: Services) -> None:
 
 
 async def _check_damaged_objects(services: Services) -> Iterable[Problem]:
-    """Reads and scrubs record these problems. This only ends them."""
+    """End the problems of objects that are no longer damaged. Reads and scrubs record them."""
     if recorded := services.problems.recorded("damaged-object"):
         from bleepstore.upkeep.damaged_objects import resolve_replaced
 

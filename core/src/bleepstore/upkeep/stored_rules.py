@@ -35,7 +35,7 @@ class StoredRules(NamedTuple):
     keep_deleted: bytes | None
 
     def read(self, day: int) -> Rules:
-        """``day``: the setting ``lifecycle.day``."""
+        """Parse the rules. ``day`` is the setting ``lifecycle.day``."""
         rules = Rules((), day=day) if self.configuration is None else read_rules(self.configuration, day)
         if self.keep_deleted is None:
             return rules
@@ -49,7 +49,7 @@ class StoredRules(NamedTuple):
 
 
 async def stored_rules(metadata: MetadataEngine, bucket: int, *, ended: bool = False) -> StoredRules | None:
-    """``None`` if the bucket has no rules, or does not exist any more.
+    """Read the rules of a bucket; ``None`` if it has none, or does not exist any more.
 
     If ``keep_deleted`` is off and a client enables versioning, all versions are kept from then on. ``ended``:
     include the rule of the setting nevertheless, because it may have removed versions before.

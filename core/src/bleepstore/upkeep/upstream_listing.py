@@ -27,13 +27,13 @@ from bleepstore.upkeep.store_listing import all_buckets, all_rows
 
 
 def gateway_of(services: Services) -> Gateway | None:
-    """``None`` if the store is not a gateway."""
+    """The gateway of the store; ``None`` if the store is not a gateway."""
     objects = services.objects
     return objects.gateway if isinstance(objects, GatewayObjects) else None
 
 
 def upstream_of(services: Services, gateway: Gateway, report: Findings, only: list[str]) -> Upstream:
-    """``only``: names of buckets, or empty for all."""
+    """The listing of the cloud or the served folder. ``only``: names of buckets, or empty for all."""
     return (WatchedUpstream if services.objects.is_watched else Upstream)(services, gateway, report, only)
 
 
@@ -118,7 +118,7 @@ class WatchedUpstream(Upstream):
         self._hidden: tuple[str, ...] = ()
 
     async def buckets(self) -> AsyncIterator[str]:
-        """The result includes the buckets whose folders are missing."""
+        """Yield the selected buckets, including those whose folders are missing."""
         names = {bucket.name async for bucket in all_buckets(self.services)}
         for entry in await self._storage.scan_buckets():
             if isinstance(entry, str) and is_bucket_name(entry):
@@ -177,7 +177,10 @@ class WatchedUpstream(Upstream):
         return f"{bucket}/{key}".startswith(self._hidden)
 
     async def _accept_loss_of_all(self, fault: NotMounted) -> None:
-        """The served folder itself looks unmounted. Raises ``fault`` unless all buckets are selected."""
+        """Treat a served folder that looks unmounted as empty.
+
+        Raises ``fault`` unless all buckets are selected.
+        """
         counts = {}
         async for bucket in all_buckets(self.services):
             if self.only and bucket.name not in self.only:

@@ -70,7 +70,10 @@ class PutBucketDocument(Command):
 
     @property
     def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
-        """Older releases can open the store until the default encryption has encrypted an object."""
+        """Whether it raises the feature level.
+
+        Older releases can open the store until the default encryption has encrypted an object.
+        """
         return self.name != ENCRYPTION
 
 

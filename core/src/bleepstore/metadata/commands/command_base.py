@@ -68,7 +68,7 @@ class Command(Value):
 
 
 def _level_of_replica(replica: Replica | bool) -> int:
-    """Older releases know only the first two fields, and only ids of 32 hex digits."""
+    # Older releases know only the first two fields, and only ids of 32 hex digits.
     if not isinstance(replica, Replica):  # a change of a replica
         return REPLICATION_LEVEL
     is_known = not replica.imported and replica.follows is None and version_seq(replica.version) >= 0
@@ -76,14 +76,14 @@ def _level_of_replica(replica: Replica | bool) -> int:
 
 
 def _level_of_origin(command: Any) -> int:
-    """Older releases do not know ``origin`` and ``replica``."""
+    # Older releases do not know ``origin`` and ``replica``.
     if command.replica:
         return _level_of_replica(command.replica)
     return 1 if command.origin is None else EVENT_LEVEL
 
 
 def _level_of_write(command: Any) -> int:
-    """Older releases would send encrypted bytes to clients."""
+    """The feature level of a write. Older releases would send encrypted bytes to clients."""
     if getattr(command, "annotations_of", None) is not None:
         return ANNOTATION_LEVEL
     if getattr(command, "replica", None) is not None:

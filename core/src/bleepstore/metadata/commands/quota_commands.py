@@ -29,7 +29,7 @@ class SetQuota(Command):
     """The limit counts objects, parts of unfinished uploads, and their metadata (:attr:`Usage.overhead`)."""
 
     def _level(self) -> int:
-        """The first quota in bytes makes all of them count metadata."""
+        """The feature level. The first quota in bytes makes all of them count metadata."""
         return 2 if self.max_bytes is None else QUOTA_LEVEL
 
     level = property(_level)  # see Command.level; published without a type

@@ -75,7 +75,10 @@ class PutIamDocuments(Command):
 
     @property
     def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
-        """Each server records its clock and its renumbered uploads. All older releases ignore both."""
+        """Whether it has other documents than the clock and the notes of renumbered uploads.
+
+        Each server records these two, and all older releases ignore them.
+        """
         return any(name != "clock" and not name.startswith(_RENUMBERED) for name in self.documents)
 
 
@@ -104,7 +107,7 @@ class FollowEvents(Command):
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level
-        """Older releases do not know ``followers``."""
+        """The feature level. Older releases do not know ``followers``."""
         return 3 if self.followers else 1
 
 

@@ -89,7 +89,7 @@ def purge_annotations(transaction: Transaction, command: PurgeAnnotations) -> No
 def _version(
     transaction: Transaction, command: PutAnnotation | DeleteAnnotation
 ) -> tuple[Place, key_versions.Found]:
-    """Raises Refused NO_SUCH_BUCKET, OBJECT_CHANGED."""
+    """Find the version that the command names. Raises Refused NO_SUCH_BUCKET, OBJECT_CHANGED."""
     transaction.facts(command.bucket)
     place = command.bucket, command.key.encode(), command.seq
     version = key_versions.find_state(transaction, *place)

@@ -35,7 +35,10 @@ TIME_COLUMNS = (
 
 
 def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
-    """Raises Refused NOT_FOR_TESTS, NO_SUCH_BUCKET, BUCKET_STATE."""
+    """Move the times of a bucket into the past.
+
+    Raises Refused NOT_FOR_TESTS, NO_SUCH_BUCKET, BUCKET_STATE.
+    """
     require_mark(transaction)
     db = transaction.connection
     bucket = command.bucket
@@ -70,7 +73,8 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
 
 
 def _record_write_times(db: sqlite3.Connection, bucket: int) -> None:
-    """If a version has no row, undo reads the time in its blob's name, which other buckets may share."""
+    # If a version has no row in `write_times`, undo reads the time in its blob's name, which other buckets
+    # may share.
     for table in ("current", "history"):
         query = f"SELECT key, seq, modified, blob FROM {table} WHERE bucket_id = ? AND blob IS NOT NULL"
         db.executemany(

@@ -17,7 +17,7 @@ from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 
 
 def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRecord:
-    """Raises Refused BUCKET_EXISTS."""
+    """Create a bucket. Raises Refused BUCKET_EXISTS."""
     check_free(transaction, command.name)
     bucket = insert_bucket(transaction, command)
     transaction.bucket_event(BUCKET_CREATED, command.name, command.at)
@@ -26,14 +26,15 @@ def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRe
 
 
 def check_free(transaction: Transaction, name: str) -> None:
-    """Raises Refused BUCKET_EXISTS if a bucket has the name, or an unfinished fork will get it."""
+    """Check that no bucket or unfinished fork has the name. Raises Refused BUCKET_EXISTS."""
     names = name, name + HIDDEN
     if rows := checked_rows(transaction.connection, "owner", "buckets", "name IN (?1, ?2)", names):
         raise Refused(Reason.BUCKET_EXISTS, rows[0][0])
 
 
 def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
-    """Returns its id, which is the next seq. So commands for a deleted bucket never match a new one."""
+    """Insert a bucket and return its id."""
+    # The id is the next seq, so commands for a deleted bucket never match a new one.
     db = transaction.connection
     bucket = transaction.next()
     transaction.bucket_seq = transaction.seq
@@ -50,7 +51,7 @@ def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
 
 
 def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
-    """Raises Refused NO_SUCH_BUCKET, BUCKET_NOT_EMPTY."""
+    """Delete an empty bucket. Raises Refused NO_SUCH_BUCKET, BUCKET_NOT_EMPTY."""
     db = transaction.connection
     bucket = command.bucket
     facts = transaction.facts(bucket)
@@ -66,7 +67,7 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
 
 
 def check_no_snapshots(transaction: Transaction, name: str) -> None:
-    """Raises Refused BUCKET_NOT_EMPTY."""
+    """Check that a bucket has no snapshots. Raises Refused BUCKET_NOT_EMPTY."""
     first = f"{IS_SNAPSHOT_OF.replace('b.', '')} ORDER BY name LIMIT 1"
     if checked_rows(transaction.connection, "1", "buckets", first, {"source": name}):
         text = "The bucket has snapshots. Delete them first, with `bleepstore snapshot remove`."
@@ -118,7 +119,7 @@ def _keep_rules(transaction: Transaction, bucket: int, name: str) -> None:
 
 
 def put_bucket_document(transaction: Transaction, command: c.PutBucketDocument) -> None:
-    """Raises Refused NO_SUCH_BUCKET, BUCKET_STATE, DOCUMENT_CHANGED."""
+    """Set or remove a document. Raises Refused NO_SUCH_BUCKET, BUCKET_STATE, DOCUMENT_CHANGED."""
     db = transaction.connection
     bucket = command.bucket
     facts = transaction.facts(bucket)
@@ -142,7 +143,7 @@ def put_bucket_document(transaction: Transaction, command: c.PutBucketDocument) 
 
 
 def _check_replication(facts: Facts, command: c.PutBucketDocument) -> None:
-    """Replication needs versioning. Raises Refused BUCKET_STATE."""
+    """Check that a bucket with replication has versioning. Raises Refused BUCKET_STATE."""
     if command.name == REPLICATION and command.body is not None and facts.versioning != "Enabled":
         text = "Versioning must be 'Enabled' on the bucket to apply a replication configuration"
         raise Refused(Reason.BUCKET_STATE, text)
@@ -155,7 +156,7 @@ def _check_replication(facts: Facts, command: c.PutBucketDocument) -> None:
 
 
 def set_quota(transaction: Transaction, command: c.SetQuota) -> None:
-    """Raises Refused NO_SUCH_BUCKET."""
+    """Set the quota of a bucket or an account. Raises Refused NO_SUCH_BUCKET."""
     if command.bucket:
         transaction.facts(command.bucket)
     seq = transaction.next()

@@ -11,7 +11,7 @@ _WATCH = "watches WHERE bucket_id = ? AND watcher = ?"
 
 
 def watch_bucket(transaction: Transaction, command: WatchBucket) -> int | None:
-    """Raises Refused NO_SUCH_BUCKET."""
+    """Begin, renew or end a watch. Raises Refused NO_SUCH_BUCKET."""
     db = transaction.connection
     bucket = command.bucket
     needs_document = bucket != ALL_BUCKETS and not transaction.facts(bucket).watched

@@ -21,7 +21,8 @@ _RECORD = f"""
 
 
 def record(transaction: Transaction, write: Write, key: bytes, row: CurrentRow) -> None:
-    """Call it in a tracked bucket, before the ledger's entries for the version are deleted."""
+    """Record the ids of a deleted version and of its copies, if an import ran recently."""
+    # The bucket must be tracked, and the ledger must still have its entries for the version.
     imported = transaction.document(write.bucket, IMPORTED)
     if imported is not None and write.at < int(imported) + IMPORT_PERIOD:
         check(transaction.connection, "replicas", write.bucket, key, f"{DELETED_VERSION}{row.version}")

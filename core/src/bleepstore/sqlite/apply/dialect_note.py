@@ -34,7 +34,7 @@ def set_dialect(transaction: Transaction, command: SetDialect) -> str:
 
 
 def check_key(transaction: Transaction, command: Command) -> None:
-    """Raises Refused BUCKET_STATE for a key that no request could reach.
+    """Refuse a command with BUCKET_STATE if no request could reach its key.
 
     Such a command comes from a plugin, or from a request that began before the store got its dialect.
     """
@@ -45,7 +45,7 @@ def check_key(transaction: Transaction, command: Command) -> None:
 
 
 def _refuse_keys(transaction: Transaction, prefix: bytes) -> None:
-    """Raises Refused BUCKET_STATE if a key has the prefix. It costs one seek for each bucket and table."""
+    """Refuse with BUCKET_STATE if a key has the prefix. It costs one seek for each bucket and table."""
     for what, table, condition in _ROWS_WITH_KEYS:
         found = transaction.connection.execute(
             f"SELECT name, key FROM buckets CROSS JOIN {table} ON bucket_id = buckets.id "

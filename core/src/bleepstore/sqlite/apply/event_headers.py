@@ -13,7 +13,7 @@ _OLDER = "SELECT attributes FROM history WHERE bucket_id = ? AND key = ? AND ver
 
 
 def event_headers(db: sqlite3.Connection, bucket: int, key: str, version: str | None) -> str | None:
-    """:attr:`bleepstore.events.Event.headers` as a JSON object. It contains nothing about encryption."""
+    """The :attr:`bleepstore.events.Event.headers` as a JSON object, with nothing about encryption."""
     place = bucket, key.encode(), None if version == NULL_VERSION else version
     row = db.execute(_CURRENT, place).fetchone() or db.execute(_OLDER, place).fetchone()
     if row is None:

@@ -9,7 +9,7 @@ from bleepstore.sqlite.checksums.row_checksums import check
 
 
 def put_iam_documents(transaction: Transaction, command: c.PutIamDocuments) -> None:
-    """Raises Refused IAM_CHANGED."""
+    """Store and delete IAM documents. Raises Refused IAM_CHANGED."""
     db = transaction.connection
     for name, seq in command.unchanged.items():
         check(db, "iam", name)

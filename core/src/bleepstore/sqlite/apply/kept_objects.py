@@ -34,7 +34,7 @@ _IS_KEPT = f"""SELECT {IS_SAME} FROM state
 
 
 def check_kept(transaction: Transaction, bucket: int, key: bytes, kept_in: int) -> None:
-    """Raises Refused unless the present state of a key can be restored after a change."""
+    """Check that the present state of a key can be restored after a change. Raises Refused."""
     db = transaction.connection
     for holder in (bucket, kept_in):
         check(db, "current", holder, key)
@@ -48,7 +48,8 @@ def check_kept(transaction: Transaction, bucket: int, key: bytes, kept_in: int) 
 
 
 def _is_kept(transaction: Transaction, bucket: int, key: bytes, snapshot: int) -> bool:
-    """Raises DamagedRow, because a damaged annotation could change the answer either way."""
+    """Whether the snapshot has the object as it is now. Raises DamagedRow."""
+    # A damaged annotation could change the answer either way, so these rows are checked too.
     db = transaction.connection
     for holder in (bucket, snapshot):
         row = transaction.current(holder, key)

@@ -44,7 +44,8 @@ def reserve_rename(transaction: Transaction, reserve: ReserveRename) -> Reserved
 
 
 def commit_rename(transaction: Transaction, commit: CommitRename) -> None:
-    """The destination gets the properties that the source has now, because an intent does not hold them."""
+    """Record a reserved rename."""
+    # The destination gets the properties that the source has now, because an intent does not hold them.
     db = transaction.connection
     command = commit.command
     bucket = commit.command.bucket
@@ -133,7 +134,7 @@ def _delete_source(
 
 
 def _check(condition: RenameCondition, row: CurrentRow | None, prefix: str) -> None:
-    """Raises Refused IF_MATCH with the header of the failed condition."""
+    """Check the preconditions. Raises Refused IF_MATCH with the header of the failed condition."""
 
     def matches(etags: tuple[str, ...]) -> bool:
         return row is not None and ("*" in etags or row.etag in etags)
@@ -160,7 +161,8 @@ def _check_quota(
     properties: ObjectProperties,
     old: CurrentRow | None,
 ) -> None:
-    """Raises Refused QUOTA_EXCEEDED. The usage grows only if the source stays as an older version."""
+    """Check that a rename fits the quotas. Raises Refused QUOTA_EXCEEDED."""
+    # The usage grows only if the source stays as an older version.
     bucket = command.bucket
     usage = transaction.usage
     if not usage.limited(bucket):

@@ -20,6 +20,6 @@ def mark_for_tests(transaction: Transaction, command: MarkForTests) -> None:
 
 
 def require_mark(transaction: Transaction) -> None:
-    """Raises Refused NOT_FOR_TESTS."""
+    """Check that the store was created for tests. Raises Refused NOT_FOR_TESTS."""
     if transaction.connection.execute(MARK_QUERY).fetchone() is None:
         raise Refused(Reason.NOT_FOR_TESTS)

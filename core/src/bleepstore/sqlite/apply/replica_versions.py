@@ -39,7 +39,7 @@ _DATE_REPLACED = """
 
 
 def check(transaction: Transaction, write: Write, replica: Replica) -> None:
-    """Call this before anything is changed. Raises Refused BUCKET_STATE, REPLICA_EXISTS."""
+    """Check that a replica can be added, before any change. Raises Refused BUCKET_STATE, REPLICA_EXISTS."""
     if transaction.facts(write.bucket).versioning != "Enabled":
         raise Refused(Reason.BUCKET_STATE, "Destination bucket must have versioning enabled.")
     if key_versions.find(transaction, write.bucket, write.key.encode(), replica.version) is not None:

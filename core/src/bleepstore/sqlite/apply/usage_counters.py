@@ -60,7 +60,7 @@ class UsageCounters:
             self.forget_quotas()
 
     def gains(self) -> str:
-        """The gains of all buckets as JSON, for the row of ``state``. For its last space, see ``seals``."""
+        """The gains of all buckets as JSON, for ``state``. ``row_checksums`` explains the final space."""
         return repr([*self._gains.values()]) + " "
 
     def limited(self, bucket: int) -> tuple[Usage, ...]:
@@ -86,8 +86,7 @@ class UsageCounters:
         )
 
     def check(self, bucket: int, objects: int, size: int) -> None:
-        """Raises Refused QUOTA_EXCEEDED if a write that adds ``objects`` and ``size`` bytes exceeds a
-        quota."""
+        """Check that ``objects`` and ``size`` more bytes fit the quotas. Raises Refused QUOTA_EXCEEDED."""
         for used in self.limited(bucket):
             used.check(objects, size)
 
@@ -215,7 +214,7 @@ class UsageCounters:
         return self._read_overhead(self.owner(bucket), bucket)
 
     def _read_account(self, owner: str) -> Usage:
-        """Running copies count in full."""
+        """The usage of an account. Running copies count in full."""
         used = self._read(owner, 0)
         if used.limited and self.level >= COPY_LEVEL:
             objects, size = self._connection.execute(RESERVED, (owner,)).fetchone()

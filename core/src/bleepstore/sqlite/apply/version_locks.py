@@ -20,7 +20,7 @@ ENABLED = b"Enabled"
 
 
 def check_bucket_document(facts: Facts, name: str, body: bytes | None) -> None:
-    """Raises Refused BUCKET_STATE if a document may not be set.
+    """Check that a document of a bucket may be set. Raises Refused BUCKET_STATE.
 
     Object lock needs versioning, and neither can be turned off again.
     """
@@ -65,7 +65,7 @@ def lock_new(transaction: Transaction, bucket: int, key: bytes, seq: int, lock: 
 def check_removal(
     transaction: Transaction, bucket: int, key: bytes, seq: int, at: int, *, bypass: bool
 ) -> None:
-    """Raises Refused LOCKED if a version may not be deleted; otherwise deletes its lock."""
+    """Check that a version may be deleted, and delete its lock. Raises Refused LOCKED."""
     check_unlocked(transaction, bucket, key, seq, at, bypass=bypass)
     transaction.connection.execute(
         "DELETE FROM locks WHERE bucket_id = ? AND key = ? AND seq = ?", (bucket, key, seq)
@@ -75,7 +75,7 @@ def check_removal(
 def check_unlocked(
     transaction: Transaction, bucket: int, key: bytes, seq: int, at: int, *, bypass: bool
 ) -> None:
-    """Raises Refused LOCKED if a retention or a legal hold protects a version."""
+    """Check that no retention or legal hold protects a version. Raises Refused LOCKED."""
     lock = find(transaction, bucket, key, seq)
     if lock.hold:
         raise Refused(Reason.LOCKED, "the version has a legal hold")

@@ -86,7 +86,7 @@ def record(
 def _check_quota(
     transaction: Transaction, command: c.CommitObject | c.CompleteUpload, row: CurrentRow | None
 ) -> int:
-    """Raises Refused QUOTA_EXCEEDED if a write, together with all other intents, would exceed a quota.
+    """Check that a write fits the quotas together with all other intents. Raises Refused QUOTA_EXCEEDED.
 
     Returns the bytes that the write will add; 0 if there is no quota.
     """
@@ -149,7 +149,7 @@ def _remove(connection: sqlite3.Connection, bucket: int, key: bytes, reservation
 
 
 def check_upload(connection: sqlite3.Connection, bucket: int, key: bytes, upload: str) -> None:
-    """Raises Refused HELD while an intent would complete an upload."""
+    """Check that no intent is completing an upload. Raises Refused HELD."""
     row_checksums.check(connection, "intents", bucket, key)
     row = connection.execute(
         "SELECT reservation FROM intents WHERE bucket_id = ? AND key = ? AND upload = ?",

@@ -13,7 +13,8 @@ from bleepstore.sqlite.apply.transaction import Transaction, Write
 
 
 def record(transaction: Transaction, write: Write, row: CurrentRow) -> None:
-    """Call this for each new version or delete marker of a bucket with versioning."""
+    """Record the time of a write, if the version has a different date."""
+    # Call this for each new version or delete marker of a bucket with versioning.
     if row.modified != write.at and _is_kept(transaction):
         transaction.connection.execute(
             "INSERT OR REPLACE INTO write_times (bucket_id, key, seq, at) VALUES (?, ?, ?, ?)",

@@ -11,7 +11,7 @@ MISMATCH = "a row of the table {} does not match its checksum"
 
 
 class DamagedRow(sqlite3.DatabaseError):
-    """A row differs from its seal. It is not a refusal, because other replicas would accept the command."""
+    """A row differs from its checksum. It is not a refusal, because other nodes would accept the command."""
 
     def __init__(self, table: str) -> None:
         super().__init__(MISMATCH.format(table))
@@ -20,7 +20,7 @@ class DamagedRow(sqlite3.DatabaseError):
 
 @contextlib.contextmanager
 def any_text(database: sqlite3.Connection) -> Iterator[None]:
-    """In this block, a text that is not UTF-8 is read with replacement characters."""
+    """Read texts that are not UTF-8 with replacement characters, until the block ends."""
     before, database.text_factory = database.text_factory, lambda text: text.decode(errors="replace")
     try:
         yield

@@ -38,7 +38,7 @@ async def find_damaged_rows_in_steps(
 def _steps(
     database: sqlite3.Connection, tables: Collection[str], damaged: list[DamagedKey], limit: int
 ) -> Iterator[None]:
-    """Adds to ``damaged`` until it has ``limit`` rows."""
+    """Compare the tables in steps, and add to ``damaged`` until it has ``limit`` rows."""
     before, database.text_factory = database.text_factory, _text_or_bytes
     try:
         for table in checksummed_tables(database):
@@ -49,7 +49,7 @@ def _steps(
 
 
 def _text_or_bytes(text: bytes) -> str | bytes:
-    """Invalid text fits no seal, even if it is older than the seal, because requests fail on it."""
+    # Requests fail on invalid text. So it must match no checksum, even if it is older than the checksum.
     try:
         return text.decode()
     except UnicodeDecodeError:

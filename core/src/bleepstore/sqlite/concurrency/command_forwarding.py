@@ -150,8 +150,11 @@ class CommandServer:
         hold: Callable[[asyncio.Future[Any]], None] = lambda until: None,
         role: IO[bytes] | None = None,
     ) -> None:
-        """``submit`` queues a command with its submission time; ``hold`` pauses the queue until a future is
-        done; ``role`` is the locked file of the writer role."""
+        """Create the server, which does not listen yet.
+
+        ``submit`` queues a command with its submission time; ``hold`` pauses the queue until a future is
+        done; ``role`` is the locked file of the writer role.
+        """
         self._path = path
         self._role = role
         self.submit = submit
@@ -172,7 +175,7 @@ class CommandServer:
         self._server = await system.listen_privately(self._path, bound, lambda: _Worker(self))
 
     def late(self, submitted: float) -> None:
-        """A command arrived late: wait for older ones that may still arrive, to apply them first."""
+        """Wait for older commands that may still arrive after a late one, to apply them first."""
         if submitted <= self._marked:
             return  # marks that were sent already cover this command
         now = monotonic()
@@ -288,7 +291,7 @@ class CommandClient(_End):
     """A worker's end of its connection to the writer."""
 
     def __init__(self, unsent: Callable[[], int] = lambda: 0) -> None:
-        """``unsent`` returns how many commands wait for this connection."""
+        """Create the client. ``unsent`` returns how many commands wait for this connection."""
         super().__init__()
         self._unsent = unsent
         self._number = 0

@@ -54,7 +54,7 @@ class PagePrefetcher:
         return self.until > 0
 
     def took(self, seconds: float) -> None:
-        """Call this when a read took longer than NOTICEABLE: it waited for the disk, or for a processor."""
+        """Note a read that took longer than NOTICEABLE: it waited for the disk, or for a processor."""
         if (blocks := system.blocks_read()) is not None:
             before, self._blocks = self._blocks, blocks
             if self._blocks == before:

@@ -79,7 +79,8 @@ def socket_elsewhere(path: Path, role_path: Path) -> Path | None:
 
 
 def check_private(other: Path) -> None:
-    """Raises OSError unless this user alone can reach a socket. Anyone could recreate a removed folder."""
+    """Check that only this user can reach a socket. Raises OSError."""
+    # Any user could recreate a removed folder.
     folder = other.parent.lstat()
     if not stat.S_ISDIR(folder.st_mode) or folder.st_uid != os.geteuid() or folder.st_mode & 0o022:
         raise PermissionError(errno.EACCES, "it is not a private folder of this user", str(other.parent))

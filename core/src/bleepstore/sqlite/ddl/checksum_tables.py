@@ -115,12 +115,12 @@ def checksum_table_statements() -> list[str]:
 
 
 def row_checksum(*values: Any) -> int:
-    """The seal of a row with :attr:`CoveredColumns.columns`. It is also a function of each connection."""
+    """The checksum of a row with :attr:`CoveredColumns.columns`. Each connection has it as ``seal()``."""
     return crc32(dumps(values, 2))  # later versions of this format depend on the identity of objects
 
 
 def fits(values: Sequence[Any], stored: object) -> bool:
-    """Whether a row that Python has read has this seal. A function in SQL gets texts only up to a NUL."""
+    """Whether a row that Python has read has this checksum. An SQL function gets texts only up to a NUL."""
     return row_checksum(*values) == stored or stored == row_checksum(
         *(value.partition("\0")[0] if isinstance(value, str) else value for value in values)
     )

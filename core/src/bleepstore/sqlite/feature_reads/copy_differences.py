@@ -49,7 +49,7 @@ _DIFFERENT = f"""
 def differences(
     db: sqlite3.Connection, bucket: int, snapshot: int, prefix: str, after: str
 ) -> Differences | None:
-    """See :meth:`bleepstore.metadata.bucket_copies.CopyReads.differences`."""
+    """Compare a bucket with a snapshot, for ``CopyReads.differences``."""
     if not is_ready(db, bucket, snapshot):
         return None
     first = prefix.encode()
@@ -67,7 +67,7 @@ def differences(
 
 
 def _difference(row: tuple[Any, ...], *, keeps_versions: bool) -> Difference:
-    """Unless versioning is enabled, a change frees the version ``null``."""
+    """Convert a row of ``_DIFFERENT``. Unless versioning is enabled, a change frees the version ``null``."""
     key, latest, exists, seq, size, overhead, is_null, *replaced = row
     latest_size, latest_overhead, older_marker, older_size, older_overhead = replaced
     change = ChangedKey(key.decode(), latest, exists == 1, seq, None, size, overhead, is_known=True)

@@ -22,7 +22,8 @@ _COUNT_PAGE = LATEST.format("bucket_id = :source AND key > :after AND key <= :la
 
 
 async def check_quota(reader: Reader, command: BeginCopy) -> None:
-    """Raises Refused QUOTA_EXCEEDED. The writer refuses a missing source or a taken name without counting."""
+    """Check that a copy fits the quota of its account. Raises Refused QUOTA_EXCEEDED."""
+    # The writer refuses a missing source or a taken name without counting.
     source = command.source
     rows = reader.few_rows("SELECT owner, name FROM buckets WHERE id = ?", (source,))
     if not rows or not reader.has_quota(rows[0][0], 0):

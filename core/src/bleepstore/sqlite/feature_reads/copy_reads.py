@@ -65,7 +65,7 @@ class SqliteCopyReads(CopyReads):
         return next(iter(self._copies("b.name IN (:name, :name || '@')", name=name)), None)
 
     async def unfinished(self) -> Sequence[BucketCopy]:
-        """It leaves out damaged ones."""
+        """The running copies and the dropped buckets, except damaged ones."""
         if self._reader.feature_level() < COPY_LEVEL:
             return []
         copies = []

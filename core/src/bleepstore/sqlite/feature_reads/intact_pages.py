@@ -24,7 +24,7 @@ _LOOKAHEAD = 1000
 
 
 class Page(list[T], Generic[T]):
-    """It is shorter than its limit only at the end of the range."""
+    """A page of records. It is shorter than its limit only at the end of the range."""
 
     skipped = 0
     """The number of damaged keys that were left out."""

@@ -75,7 +75,7 @@ class SqliteJobReads(JobReads):
         return [JobTask._make(row) for row in rows]
 
     async def queue(self, statuses: Collection[str], owner: str | None = None) -> Sequence[OpenJob]:
-        """It leaves out damaged jobs."""
+        """The open jobs with these statuses, except damaged ones."""
         values = json.dumps([*statuses]), owner
         rows = await intact_rows(self._reader, _QUEUE, values, ("jobs", 1)) if self._has_jobs() else ()
         return [OpenJob._make(row[1:]) for row in rows]

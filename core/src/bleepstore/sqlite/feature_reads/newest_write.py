@@ -25,7 +25,8 @@ _WITH_BLOBS = ("current", "history", "segments")
 
 
 async def search_newest_write(database: Path, before: int) -> int | None:
-    """It has its own connection and thread, so that listings do not wait. Raises MetadataUnavailable."""
+    """Run :func:`newest_write` in a thread. Raises MetadataUnavailable."""
+    # It has its own connection and thread, so that listings do not wait.
     is_abandoned = False
 
     def search() -> int | None:
@@ -54,7 +55,7 @@ def newest_write(connection: sqlite3.Connection, before: int) -> int | None:
 def _highest(
     connection: sqlite3.Connection, table: str, column: str, limit: object, rule: str = ""
 ) -> object:
-    """Returns ``None`` if the table is damaged, or if the backup of an earlier release lacks it."""
+    """The highest value up to ``limit``; ``None`` if the table is damaged, or an older backup lacks it."""
     query = f"SELECT max({column}) FROM {table} WHERE {column} <= ? {rule}"
     try:
         return connection.execute(query, (limit,)).fetchone()[0]

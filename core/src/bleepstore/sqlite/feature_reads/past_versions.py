@@ -85,7 +85,7 @@ _UNDATED_LATEST = f"SELECT v.key, v.seq, v.version, v.size FROM current v WHERE 
 def objects_at(
     db: sqlite3.Connection, bucket: int, time: int, prefix: str, delimiter: str, after: str, limit: int
 ) -> PastListing:
-    """See :meth:`bleepstore.metadata.MetadataEngine.objects_at`."""
+    """List the objects that a bucket had at a time, for ``MetadataEngine.objects_at``."""
     first = prefix.encode()
     split = delimiter.encode()
     mark = after.encode()
@@ -126,7 +126,7 @@ def objects_at(
 
 
 def changed_keys(db: sqlite3.Connection, bucket: int, time: int, prefix: str, after: str) -> ChangedKeys:
-    """See :meth:`bleepstore.metadata.MetadataEngine.changed_keys`."""
+    """List the keys that have changed since a time, for ``MetadataEngine.changed_keys``."""
     first = prefix.encode()
     mark = after.encode()
     # Read first, so that no version up to it is missed.

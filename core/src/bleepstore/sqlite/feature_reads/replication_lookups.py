@@ -49,7 +49,7 @@ _ORIGINALS = f"""
 def standings(
     db: sqlite3.Connection, bucket: int, target: str, versions: Sequence[tuple[str, int]]
 ) -> dict[tuple[str, int], Standing]:
-    """See :meth:`bleepstore.metadata.replication.ReplicationReads.standings`."""
+    """Read the replication state of versions, for ``ReplicationReads.standings``."""
     values = [(number, key.encode(), seq) for number, (key, seq) in enumerate(versions)]
     result = {}
     for row in _rows(db, _STANDINGS, bucket, target, values):
@@ -64,7 +64,7 @@ def standings(
 def originals(
     db: sqlite3.Connection, bucket: int, target: str, copies: Sequence[tuple[str, str]]
 ) -> dict[tuple[str, str], int]:
-    """See :meth:`bleepstore.metadata.replication.ReplicationReads.originals`."""
+    """Find the source version of each copy at a target, for ``ReplicationReads.originals``."""
     values = [(key.encode(), version, version_seq(version)) for key, version in copies]
     rows = _rows(db, _ORIGINALS, bucket, target, values)
     # Some servers answer a second DeleteObject with the id of the first marker. The newest version counts.

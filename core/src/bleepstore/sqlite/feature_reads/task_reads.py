@@ -76,7 +76,10 @@ async def buckets(reader: Reader, after: str, limit: int) -> Page[BucketRecord]:
 async def upstream_states(
     reader: Reader, bucket: int, after: str, limit: int
 ) -> list[tuple[str, int, str, int]]:
-    """A full page in the right order is not checked: scans are frequent, and their commands check rows."""
+    """Key, size, token and seq of the next objects.
+
+    A full page in the right order is not checked: scans are frequent, and their commands check rows.
+    """
 
     async def read(keys: KeyRange, limit: int) -> list[tuple[str, int, str, int]]:
         bounds = keys.first[1], keys.last[1]

@@ -16,7 +16,9 @@ ADD = "add a disk with `bleepstore disks add DIR DISK`"
 def disk_problems(
     disks: Mapping[str, tuple[int, int]], *, can_add: bool = False, first_disk: str = ""
 ) -> Sequence[Problem]:
-    """``disks`` has size and free bytes of the disks with little space, for ``metadata`` and ``objects``.
+    """The problems of disks with little space.
+
+    ``disks`` has their sizes and free bytes, under the keys ``metadata`` and ``objects``.
 
     ``can_add``: the backend accepts further disks. ``first_disk``: the path of its only disk.
     """
@@ -43,7 +45,7 @@ def several_disks_problems(
 
 
 def _metadata_remedy(size: int, disks: Sequence[DiskStatus], file_system: int | None) -> str:
-    """Deleting objects does not help much: their files may be on other disks."""
+    # Deleting objects does not help much: their files may be on other disks.
     remedy = f"Enlarge the disk, or delete other files on it, until {_enough(size)} are free."
     active = [disk for disk in disks if disk.state == "active" and not disk.fault]
     shared = next((disk for disk in active if disk.file_system == file_system), None)
@@ -56,7 +58,7 @@ def _metadata_remedy(size: int, disks: Sequence[DiskStatus], file_system: int | 
 
 
 def _objects_problem(size: int, free: int, disks: Sequence[DiskStatus]) -> Problem:
-    """New files go to any disk with room. So the disks are full only if each of them is."""
+    # New files go to any disk with free space. So the disks are full only if each of them is.
     active = [disk for disk in disks if disk.state == "active" and not disk.fault]
     is_full = all(disk.free < full_below(disk.size) for disk in active)
     space = f"{format_bytes(free)} of {format_bytes(size)} are free"

@@ -21,13 +21,13 @@ def _is_target(folder: str | Path) -> bool:
 
 
 def refuse_path_of_target(folder: str | Path | None) -> None:
-    """Raises CommandFailed if a path names a folder with encrypted backups, which needs ``file://``."""
+    """Refuse the path of a folder with encrypted backups, which needs ``file://``. Raises CommandFailed."""
     if folder and _is_target(folder):
         raise CommandFailed(f"{folder}: holds encrypted backups: name it as {file_uri(Path(folder))}")
 
 
 def check_ordinary_folder(folder: str | Path, expected: str) -> None:
-    """Raises CommandFailed for a URL, and for a folder with encrypted backups.
+    """Refuse a URL, and a folder with encrypted backups. Raises CommandFailed.
 
     As a path, ``file:///mnt/usb`` is below the current folder, and not on that disk.
     """

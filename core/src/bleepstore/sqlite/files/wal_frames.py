@@ -75,7 +75,7 @@ def _checksum(data: bytes, before: tuple[int, int], order: str) -> tuple[int, in
 
 
 def read_at(file: int | None, at: int, length: int) -> bytes:
-    """Returns no bytes if the file is missing or has a bad sector there."""
+    """Read bytes of a file. The result is empty if the file is missing or has a bad sector there."""
     try:
         return b"" if file is None else file_calls.pread(file, length, at)
     except OSError as error:

@@ -50,7 +50,10 @@ class FoldedNote:
             self._salt, self._folded = None, self._seq or 0
 
     def check(self) -> None:
-        """Raises MetadataFailed if the database is older than the file on which its log began."""
+        """Check that the database is not older than the file on which its log began.
+
+        Raises MetadataFailed.
+        """
         if self._seq is not None and self._minimum is not None and self._seq < self._minimum:
             raise MetadataFailed(
                 f"{self._path}: is older than the log {self._log.name}, because only a part of a "

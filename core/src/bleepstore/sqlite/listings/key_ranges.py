@@ -31,7 +31,7 @@ class KeyRange(NamedTuple):
 
     @property
     def condition(self) -> str:
-        """Its parameters are :attr:`values`."""
+        """The SQL condition for the range. Its parameters are :attr:`values`."""
         marks = [f"?{number + 1}" for number in range(len(self.values))]
         width = len(self.first)
         return f"({self.columns}) BETWEEN ({', '.join(marks[:width])}) AND ({', '.join(marks[width:])})"

@@ -47,7 +47,7 @@ _MEASURES = {"newest": "modified", "biggest": "size"}
 async def search_slice(
     connection: aiosqlite.Connection, bucket: int, search: Search, after: str, last: FoundObject | None
 ) -> FoundObjects:
-    """See :data:`bleepstore.metadata.search.ReadSlice`."""
+    """Search the next slice of keys. See :data:`bleepstore.metadata.search.ReadSlice`."""
     values = _values(bucket, search, after)
     query = _SLICE.format(
         objects=_OBJECTS, conditions=_conditions(search, last, values), order=_order(search)
@@ -102,7 +102,7 @@ def _order(search: Search) -> str:
 
 
 def _conditions(search: Search, last: FoundObject | None, values: dict[str, Any]) -> str:
-    """Adds their parameters to ``values``."""
+    """The SQL conditions of a search. Adds their parameters to ``values``."""
     conditions = [_contains(search.text, values)]
     if search.order != "key" and last is not None:
         # The keys of this slice are higher, so objects with the same value come later.

@@ -40,7 +40,7 @@ _STATUSES = (
 async def copy_versions(
     connection: aiosqlite.Connection, bucket: int, file: Path, prefix: str, *, older: bool
 ) -> None:
-    """See :meth:`bleepstore.metadata.MetadataEngine.copy_versions`."""
+    """Copy the versions of a bucket to a file, for ``MetadataEngine.copy_versions``."""
     values = {"bucket": bucket, "first": prefix.encode(), "end": successor(prefix.encode())}
     await connection.execute("ATTACH ? AS copy", (str(file),))
     # After a crash the file is deleted, so it needs neither a journal nor syncs.

@@ -30,7 +30,7 @@ log = logging.getLogger("bleepstore.sqlite")
 
 
 async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Awaitable[Any]]) -> None:
-    """Runs until it is cancelled. ``apply`` runs a command."""
+    """Add missing checksums until the task is cancelled. ``apply`` runs a command."""
     was_finished = False
     while True:
         begun = monotonic()

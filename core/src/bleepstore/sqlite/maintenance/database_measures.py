@@ -19,7 +19,7 @@ ALMOST_DONE = 0.99
 
 
 def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
-    """``queued`` is the number of commands that wait for the writer. Raises OSError."""
+    """The metrics of the database. ``queued`` commands wait for the writer. Raises OSError."""
     log = path.with_name(f"{path.name}-wal")
     return (
         Measure(name="queued_commands", value=queued, help="Writes that wait for their commit."),

@@ -30,7 +30,7 @@ def intact_inline(database: Path, names: Collection[str]) -> Iterator[tuple[str,
 
 class InlineMending:
     def __init__(self, services: Services, database: Path) -> None:
-        """``database`` belongs to the store, and a server may be using it."""
+        """Prepare the repair of the store's ``database``, which a server may be using."""
         self._services = services
         self._scan = Scan(database)
         self.lacking: set[str] = set()
@@ -43,7 +43,7 @@ class InlineMending:
         }
 
     async def take_from(self, backup: Path) -> None:
-        """Raises sqlite3.Error, MetadataUnavailable, MetadataBusy."""
+        """Repair the lacking blobs from a backup. Raises sqlite3.Error, MetadataUnavailable, MetadataBusy."""
         batch = dict[str, bytes]()
         size = 0
         for name, data in intact_inline(backup, sorted(self.lacking)):
@@ -57,7 +57,7 @@ class InlineMending:
             await self._mend(batch)
 
     async def _is_original(self, name: str, data: bytes) -> bool:
-        """The damage is in the store's bytes or in its checksum, and the other one must match."""
+        """Whether the data matches the store's bytes or its checksum. Only one of the two may be damaged."""
         return all(crc == crc32(data) or own == data for crc, own in await self._scan.rows(_ROW, (name,)))
 
     async def _mend(self, blobs: dict[str, bytes]) -> None:

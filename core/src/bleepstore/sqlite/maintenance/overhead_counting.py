@@ -23,7 +23,7 @@ log = logging.getLogger("bleepstore.sqlite")
 
 
 async def count_overhead(reader: Reader, scan: Scan, apply: Callable[..., Awaitable[Any]]) -> None:
-    """Runs until it is cancelled. ``apply`` runs a command."""
+    """Count the overhead of buckets until the task is cancelled. ``apply`` runs a command."""
     while True:
         await asyncio.sleep(INTERVAL)
         try:
