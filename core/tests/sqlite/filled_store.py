@@ -81,15 +81,15 @@ class FilledStore(ScriptedStore):
     def damage(self, rows: str, how: str) -> None:
         """``rows`` is a table with an optional WHERE for its key, which can name attributes: ``{plain}``."""
         table, _, where = rows.format_map(vars(self)).partition(" ")
-        seals = self.rows(f"SELECT * FROM {table}_seals {where}")
-        assert seals, f"there is no row in {rows}"
+        checksums = self.rows(f"SELECT * FROM {table}_seals {where}")
+        assert checksums, f"there is no row in {rows}"
         if how == "changed":
             # The values stay valid, so nothing except the comparison with the checksum can fail.
             self.rows(f"UPDATE {table}_seals SET seal = seal + 1 {where}")
         else:
             self.rows(f"DELETE FROM {table} {where}")
-            marks = ", ".join("?" * len(seals[0]))
-            self.db.executemany(f"INSERT INTO {table}_seals VALUES ({marks})", seals)
+            marks = ", ".join("?" * len(checksums[0]))
+            self.db.executemany(f"INSERT INTO {table}_seals VALUES ({marks})", checksums)
 
 
 @functools.cache

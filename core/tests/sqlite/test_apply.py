@@ -123,7 +123,7 @@ def test_database_read_again_after_a_rollback_goes_on_the_same(
 
 
 def check_blobs(db: sqlite3.Connection) -> None:
-    """Check the reference counts of all blobs against a full count, and all seals."""
+    """Check the reference counts of all blobs against a full count, and all checksums."""
     assert find_damaged_rows(db) == []
     names = Counter(
         blob
@@ -256,7 +256,7 @@ def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
     )
     before = connection.total_changes
     replica.run([c.DeleteBucket(id="2", at=2, bucket=1)])
-    assert connection.total_changes - before < 2400  # with their seals
+    assert connection.total_changes - before < 2400  # with their checksums
     while left := connection.execute("SELECT id FROM uploads LIMIT 500").fetchall():
         for (upload,) in left:
             replica.run([c.AbortUpload(id="3", at=3, bucket=1, key="k", upload=upload)])

@@ -173,7 +173,7 @@ def test_full_disk_lets_the_log_make_the_database_no_longer_than_the_reserve(
 ) -> None:
     """A longer database would make checkpoints and deletions impossible."""
     monkeypatch.setattr(module, "GROWTH", 100_000)
-    monkeypatch.setattr(Checkpoints, "_has_little_room", lambda _: True)
+    monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
     store = folds()
     store.commit(2)
     store.folded()
@@ -254,7 +254,7 @@ def test_long_log_is_shortened_if_the_disk_has_little_space(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(module, "LOG_BYTES", 100_000)
-    monkeypatch.setattr(Checkpoints, "_has_little_room", lambda _: True)
+    monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
     store, log = folds(), tmp_path / "metadata.db-wal"
     store.checkpoints._ended.set()  # only the writer runs checkpoints
     store.writing.execute("CREATE TABLE filler AS SELECT zeroblob(1000000)")

@@ -1,4 +1,4 @@
-"""The rows of an older release get their seals in steps, while clients write."""
+"""The rows of an older release get their checksums in steps, while clients write."""
 
 import random
 import sqlite3
@@ -17,7 +17,7 @@ from bleepstore.testing.metadata.version_tests import set_versioning
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
-DROP_SEALS = "".join(f"DROP TABLE {table}_seals;" for table in CHECKSUMMED) + "DROP TABLE seal_progress"
+DROP_CHECKSUMS = "".join(f"DROP TABLE {table}_seals;" for table in CHECKSUMMED) + "DROP TABLE seal_progress"
 
 
 @pytest.fixture
@@ -52,9 +52,9 @@ async def progress(store):
 
 
 @pytest.mark.parametrize(
-    "script", [DROP_SEALS, "UPDATE current SET modified = 5; UPDATE history SET since = 5"]
+    "script", [DROP_CHECKSUMS, "UPDATE current SET modified = 5; UPDATE history SET since = 5"]
 )
-async def test_fill_beside_writes_and_restarts_seals_every_row(store, tmp_path, script):
+async def test_fill_beside_writes_and_restarts_gives_every_row_a_checksum(store, tmp_path, script):
     await run_older_release(store, tmp_path, script)
     chance, history = random.Random(1), []
     while (part := await progress(store)) < 1:
@@ -74,7 +74,7 @@ async def test_fill_beside_writes_and_restarts_seals_every_row(store, tmp_path, 
 
 async def test_old_row_with_invalid_text_does_not_stop_the_fill(store, tmp_path):
     damage = "UPDATE current SET etag = CAST(x'ff' AS TEXT) WHERE key = CAST('b' AS BLOB)"
-    await run_older_release(store, tmp_path, f"{damage}; {DROP_SEALS}")
+    await run_older_release(store, tmp_path, f"{damage}; {DROP_CHECKSUMS}")
     while await progress(store) < 1:
         await store.apply(FillChecksums)
     (finding,) = await store.engine.find_damage()
@@ -86,7 +86,7 @@ async def test_old_row_with_invalid_text_does_not_stop_the_fill(store, tmp_path)
 
 async def test_first_fill_and_its_restart_hide_no_reported_damage(store, tmp_path):
     Problems(tmp_path).record(damaged_metadata("a broken page"))
-    await run_older_release(store, tmp_path, DROP_SEALS)
+    await run_older_release(store, tmp_path, DROP_CHECKSUMS)
     await store.apply(FillChecksums)
     await store.reopen()
     assert not Problems(tmp_path).recorded("hidden-damage")

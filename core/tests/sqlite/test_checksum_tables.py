@@ -1,4 +1,4 @@
-"""Each table and column has a seal, or the specification says why not."""
+"""Each table and column has a checksum, or the specification says why not."""
 
 import re
 from pathlib import Path
@@ -15,7 +15,7 @@ def types_of(database, table):
     return dict(database.execute("SELECT name, type FROM pragma_table_info(?)", (table,)))
 
 
-def test_each_table_is_sealed_or_listed_as_exempt(new_database):
+def test_each_table_has_checksums_or_is_listed_as_exempt(new_database):
     names = new_database().execute("SELECT name FROM sqlite_master WHERE type = 'table'")
     tables = {name for (name,) in names if "seal" not in name}
     rows = (
@@ -25,22 +25,22 @@ def test_each_table_is_sealed_or_listed_as_exempt(new_database):
     assert tables - CHECKSUMMED.keys() == exempt - {"usage"}
 
 
-def test_seals_cover_all_columns_except_the_counters_of_usage(new_database):
+def test_checksums_cover_all_columns_except_the_counters_of_usage(new_database):
     database = new_database()
-    for table, sealed in CHECKSUMMED.items():
+    for table, covered in CHECKSUMMED.items():
         counters = {"objects", "bytes", "parts", "part_bytes"} if table == "usage" else set()
-        assert set(sealed.columns.split(", ")) == types_of(database, table).keys() - counters, table
+        assert set(covered.columns.split(", ")) == types_of(database, table).keys() - counters, table
     assert CHECKSUMMED["current"].columns == OBJECT_COLUMNS.replace("c.", "")
 
 
-def test_keys_of_seals_have_the_types_of_their_tables(new_database):
+def test_keys_of_checksums_have_the_types_of_their_tables(new_database):
     begin_checksums(database := new_database())
     for table in CHECKSUMMED:
         keys = types_of(database, f"{table}_seals").items() - {("seal", "INTEGER"), ("mark", "TEXT")}
         assert keys <= types_of(database, table).items(), table
 
 
-def test_salvage_of_an_older_release_takes_no_seal_for_a_row(new_database):
+def test_salvage_of_an_older_release_takes_no_checksum_for_a_row(new_database):
     begin_checksums(database := new_database())
     samples = {"INTEGER": 2, "TEXT": bytearray(b"a"), "BLOB": b"a"}
     shapes = [shape for name, shape in table_shapes().items() if "seal" not in name]
@@ -49,7 +49,7 @@ def test_salvage_of_an_older_release_takes_no_seal_for_a_row(new_database):
         assert [shape.name for shape in shapes if shape.row(record, 1, exact=True)] == [], table
 
 
-def test_seal_of_a_row_is_the_same_in_each_python():
+def test_checksum_of_a_row_is_the_same_in_each_python():
     assert row_checksum(1, b"key", None, "é", 2**40) == 193929126
 
 
@@ -61,7 +61,7 @@ def test_form_of_the_checksums_is_that_of_release_0_6(new_database):
     assert database.execute(query).fetchone() == (1,)
 
 
-def test_text_with_nul_fits_the_seal_that_sql_gives_it(new_database):
+def test_text_with_nul_fits_the_checksum_that_sql_gives_it(new_database):
     begin_checksums(database := new_database())
     (stored,) = database.execute("SELECT seal(1, ?)", ("a\0b",)).fetchone()
     assert fits((1, "a\0b"), stored)

@@ -84,7 +84,7 @@ def result_of(state, command):
     return result
 
 
-def seals_of(db):
+def checksums_of(db):
     return {(table, *row) for table in CHECKSUMMED for row in db.execute(f"SELECT * FROM {table}_seals")}
 
 
@@ -133,4 +133,4 @@ def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
             continue
         assert result == result_of(intact, command), (table, command)
         if step % 20 == 19:
-            assert seals_of(copy) == seals_of(intact.connection), (table, step)
+            assert checksums_of(copy) == checksums_of(intact.connection), (table, step)

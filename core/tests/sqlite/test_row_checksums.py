@@ -22,7 +22,7 @@ SALVAGE = "bleepstore salvage"
 
 
 def execute(folder: Path, statement: str) -> list[Any]:
-    """A change by this connection gets no seal, like a flipped bit."""
+    """A change by this connection gets no checksum, like a flipped bit."""
     with contextlib.closing(sqlite3.connect(folder / "metadata.db")) as database, database:
         return database.execute(statement).fetchall()
 

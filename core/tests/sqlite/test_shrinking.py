@@ -23,12 +23,12 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shrinking, "SPARE_PAGES", 50)
 
 
-@pytest.mark.parametrize("has_room", [True, False])
+@pytest.mark.parametrize("has_ample_space", [True, False])
 async def test_database_gives_back_what_deleted_objects_had(
-    start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_room: bool
+    start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_ample_space: bool
 ) -> None:
     """If the disk has little free space, a small database is rebuilt instead, which takes less time."""
-    monkeypatch.setattr(Shrinking, "_has_room", lambda _: has_room)
+    monkeypatch.setattr(Shrinking, "_has_ample_space", lambda _: has_ample_space)
     engine = await start_engine()
     store = Store(lambda: engine)
     store.engine = engine
@@ -40,7 +40,7 @@ async def test_database_gives_back_what_deleted_objects_had(
     await asyncio.gather(*(store.delete(bucket, f"{n:03}") for n in range(99)))
     await async_wait_for(lambda: (tmp_path / "metadata.db").stat().st_size <= 50 * 4096 + 500000)
     assert (await store.object(bucket, "099")).size == 30_000
-    if has_room:
+    if has_ample_space:
         assert shrinking.free_pages(engine._writing) >= 50
 
 

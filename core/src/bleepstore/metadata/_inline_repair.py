@@ -1,4 +1,4 @@
-"""The command with which ``bleepstore restore --missing`` mends the small objects in the database."""
+"""The command with which ``bleepstore restore --missing`` repairs the small objects in the database."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from bleepstore.metadata.commands import Command
 
 
+# The replicated log contains the name of this class, so it cannot change.
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class MendInline(Command):
     """Store the bytes of inline blobs again. Result: None.

@@ -11,8 +11,14 @@ from typing import Literal
 
 from bleepstore._values import HashableValue
 
-SSE_S3, SSE_KMS, DSSE_KMS, SSE_C = "AES256", "aws:kms", "aws:kms:dsse", "SSE-C"
-"""Values of :attr:`Encryption.algorithm`."""
+SSE_S3 = "AES256"
+"""The :attr:`Encryption.algorithm` with the server's own keys."""
+SSE_KMS = "aws:kms"
+"""The :attr:`Encryption.algorithm` with a KMS key."""
+DSSE_KMS = "aws:kms:dsse"
+"""The :attr:`Encryption.algorithm` that S3 calls dual-layer encryption with a KMS key."""
+SSE_C = "SSE-C"
+"""The :attr:`Encryption.algorithm` with a key that the client sends."""
 ENCRYPTION = "encryption"
 """Name of the bucket document with the default encryption."""
 BLOCK = 64 * 1024

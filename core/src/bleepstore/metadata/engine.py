@@ -106,8 +106,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         """Open or make the database. Raises :class:`MetadataFailed`."""
 
     async def attach(self) -> bool:
-        """Called by command-line tools instead of :meth:`start`: open a store that a server has open, or a
-        snapshot.
+        """Open a store that a server has open, or a snapshot. Tools call this instead of :meth:`start`.
 
         This process then sends its commands to the server, and never takes the writer role. It holds no lock
         that keeps a server from starting, and after a restart it continues with the new server. Returns

@@ -34,8 +34,10 @@ RESTORED = "The store was restored to an earlier state. Confirm or cancel the jo
 """The beginning of :attr:`JobRecord.reason` of a job that a restore has stopped."""
 UPLOADED = "BleepStore_Uploaded_CSV"
 """The format of a manifest that is not an object: the creator of the job sends its lines with AddJobTasks."""
-MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES = 1024 * 1024, 20_000
-"""The limits of one AddJobTasks."""
+MAX_UPLOAD_BYTES = 1024 * 1024
+"""The limit of bytes for one AddJobTasks."""
+MAX_UPLOAD_LINES = 20_000
+"""The limit of lines for one AddJobTasks."""
 WAITING = "Waiting to retry: "
 """These words precede the cause of a temporary error in the ``StatusUpdateReason`` of a job."""
 DRY_RUN = "dry run: "
@@ -51,12 +53,16 @@ TASK_PREFIX = "job "
 EXPIRED_JOBS = 10
 """Maximum number of expired jobs that a new job deletes."""
 
-JOB_BYTES, TASK_BYTES = 1024, 256
-"""What a job and a task count in addition to their texts."""
+JOB_BYTES = 1024
+"""The bytes that a job counts in addition to its texts."""
+TASK_BYTES = 256
+"""The bytes that a task counts in addition to its texts."""
 ERROR_BYTES = 200
 """The part of :data:`TASK_BYTES` for the code and the message of an error."""
-LONG_TASK, PAGE_BYTES = 1000, 4096
-"""A task with more than ``LONG_TASK`` bytes can need a page of the database in addition."""
+LONG_TASK = 1000
+"""A task with more bytes can need an additional page of the database."""
+PAGE_BYTES = 4096
+"""The size of a page of the database."""
 _ALL = (1 << 31) - 1
 
 

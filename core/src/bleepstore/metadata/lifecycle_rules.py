@@ -137,7 +137,7 @@ def matches(rule: ParsedLifecycleRule, version: Version) -> bool:
 
 
 def due(rule: ParsedLifecycleRule, version: Version, day: int = DAY) -> int | None:
-    """The time when a rule expires a version that matches its filter; ``None`` if not in its present state."""
+    """The time when a rule expires a version that matches its filter. ``None``: not in its current state."""
     if version.since is not None:
         if rule.old_days is None or version.newer < rule.newest:
             return None

@@ -27,18 +27,36 @@ IMPORTED = "replica-import"
 those of their copies, so that no later import restores them. The records are deleted with the bucket."""
 IMPORT_PERIOD = 30 * DAY
 
-PENDING, COMPLETED, FAILED, REPLICA = "PENDING", "COMPLETED", "FAILED", "REPLICA"
-"""Values of ``x-amz-replication-status``."""
+PENDING = "PENDING"
+"""The ``x-amz-replication-status`` of a version that waits for a target."""
+COMPLETED = "COMPLETED"
+"""The ``x-amz-replication-status`` of a version that was replicated."""
+FAILED = "FAILED"
+"""The ``x-amz-replication-status`` of a version whose replication has failed."""
+REPLICA = "REPLICA"
+"""The ``x-amz-replication-status`` of a version that was copied from another bucket."""
 UNSUPPORTED = "UNSUPPORTED"
 """State of a queued version that no target can get. Its status is FAILED, and it is not sent again."""
 
-DATA, TAGS, ACL, RETENTION, LEGAL_HOLD = 1, 2, 4, 8, 16
-"""Bits of :attr:`QueuedVersion.work`. DATA is the version itself, with its present tags and lock."""
+DATA = 1
+"""The bit of :attr:`QueuedVersion.work` for the version itself, with its present tags and lock."""
+TAGS = 2
+"""The bit of :attr:`QueuedVersion.work` for changed tags."""
+ACL = 4
+"""The bit of :attr:`QueuedVersion.work` for a changed ACL."""
+RETENTION = 8
+"""The bit of :attr:`QueuedVersion.work` for a changed retention."""
+LEGAL_HOLD = 16
+"""The bit of :attr:`QueuedVersion.work` for a changed legal hold."""
 ANNOTATIONS = 32
 """Another bit of :attr:`QueuedVersion.work`: the present annotations of a version that is not a replica."""
 
-WORKING, DOWN, REFUSING = "working", "down", "refusing"
-"""Values of :attr:`TargetState.state`. Versions that wait for a refusing target are FAILED."""
+WORKING = "working"
+"""The :attr:`TargetState.state` of a target that accepts versions."""
+DOWN = "down"
+"""The :attr:`TargetState.state` of a target that is unavailable."""
+REFUSING = "refusing"
+"""The :attr:`TargetState.state` of a target that refuses all versions. Those that wait for it are FAILED."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

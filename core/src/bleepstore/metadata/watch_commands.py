@@ -22,8 +22,10 @@ WATCHED = "watched"
 """Name of an empty bucket document that exists while the bucket has a watch."""
 ALL_BUCKETS = 0
 """The bucket id for the events of all buckets, which have their own numbers. It has no document."""
-BUCKET_CREATED, BUCKET_REMOVED = "s3:BucketCreated:*", "s3:BucketRemoved:*"
-"""Names of the events without a key that are stored only for :data:`ALL_BUCKETS`."""
+BUCKET_CREATED = "s3:BucketCreated:*"
+"""The event of a new bucket. It has no key, and is stored only for :data:`ALL_BUCKETS`."""
+BUCKET_REMOVED = "s3:BucketRemoved:*"
+"""The event of a deleted bucket. It has no key, and is stored only for :data:`ALL_BUCKETS`."""
 MAX_WATCHED_EVENTS = 50_000
 """Maximum number of stored events of a bucket. ``apply`` deletes older ones, even if they are unread."""
 

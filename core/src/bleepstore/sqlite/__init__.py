@@ -7,10 +7,10 @@ Begin with ``engine``. Its ``writer`` applies commands, and ``reads`` answers qu
     ddl/            the tables. ``schema`` creates them, and ``rows`` converts their rows
     listings/       pages and searches of keys and versions
     feature_reads/  the reads of features and of background tasks
-    checksums/      the seals of rows. ``integrity`` and ``row_checks`` check a whole database
+    checksums/      the checksums of rows. ``integrity`` and ``row_checks`` check a whole database
     concurrency/    the writer's socket, the states that workers still read, the threads that prefetch
     files/          the write-ahead log, file modes and full disks. See also ``checkpoints``, ``wal_damage``
-    maintenance/    metrics, and the work that completes or mends rows
+    maintenance/    metrics, and the work that completes or repairs rows
     salvaging/      builds a new database from a damaged one
 
 The rest of the core does not import the engine. It gets ``_kernel_answers`` through the entry point.

@@ -22,8 +22,10 @@ from bleepstore.sqlite.schema import migrate
 
 JUMP_WITHOUT_CLOCK = 10**10
 """The step for a sequence number that is ahead of the clock."""
-MAX_SEQ, MAX_TIME = 1 << 62, 1 << 46
-"""Higher values are damaged."""
+MAX_SEQ = 1 << 62
+"""A higher sequence number is damaged."""
+MAX_TIME = 1 << 46
+"""A later time is damaged."""
 SHOWN_JOBS = 20
 
 _OPERATION = re.compile(rb"<Operation><(\w+)")
@@ -79,12 +81,12 @@ def after_restore(
     now = time.time_ns() // 1_000_000 if now is None else now
     if as_trial:
         migrate(database)  # readers conclude from the feature level which tables exist
-    has_seals = maintain_checksums(database)
+    has_checksums = maintain_checksums(database)
     database.execute("SAVEPOINT after_restore")
     jobs = _suspend_jobs(database, now)
     _end_sessions_of_users(database, now)
     is_clock_behind = _record_restore(database, _jump_ahead(database, now), now) > now
-    if has_seals:
+    if has_checksums:
         trust_restore(database)
     if as_trial:
         mark_as_trial(database, now)

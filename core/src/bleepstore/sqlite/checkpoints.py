@@ -127,7 +127,7 @@ class Checkpoints:
         self._due = 0
         """How often the writer still tries to checkpoint the rest. Readers of older states can prevent it."""
         self._failing = False
-        self._scarce = self._has_little_room()
+        self._scarce = self._has_little_space()
         if self._scarce and self._growth() > 0:
             # A killed server has left its log, and its reserve was deleted. Deletions must not fill that
             # space with more log, or the database could never grow enough for a checkpoint.
@@ -181,7 +181,7 @@ class Checkpoints:
         (pages,) = self._writing.execute("PRAGMA page_count").fetchone()
         return int(pages) * PAGE - self._path.stat().st_size
 
-    def _has_little_room(self) -> bool:
+    def _has_little_space(self) -> bool:
         try:
             disk = shutil.disk_usage(self._path.parent)
         except OSError:  # the folder was moved, but the files are open and checkpoints continue
@@ -206,7 +206,7 @@ class Checkpoints:
                 if self._folded_version is not None and self._folded_version == self._data_version():
                     continue
                 pages, folded = self._fold(self._connection)
-                self._scarce = self._has_little_room()
+                self._scarce = self._has_little_space()
             tries += 1
             # If a long read, such as a backup, holds the log, the writer must not inherit all that is left.
             if pages < LOG_PAGES or before == folded < pages:

@@ -62,7 +62,7 @@ async def compact(path: Path, *, durable: bool = True) -> tuple[int, int]:
     try:
         connection = connect(path, read_only=False)
         try:
-            _check_room(path, connection)
+            _check_free_space(path, connection)
             _check_intact(path)
             await in_thread(connection, _rebuild, path, connection)
         finally:
@@ -72,7 +72,7 @@ async def compact(path: Path, *, durable: bool = True) -> tuple[int, int]:
     return before, _size(path)
 
 
-def _check_room(path: Path, connection: sqlite3.Connection) -> None:
+def _check_free_space(path: Path, connection: sqlite3.Connection) -> None:
     """Check for free space: the new database is written to a temporary file, and then to the log."""
     (pages,) = connection.execute("PRAGMA page_count").fetchone()
     (page_size,) = connection.execute("PRAGMA page_size").fetchone()

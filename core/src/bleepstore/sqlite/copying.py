@@ -14,8 +14,10 @@ from bleepstore.sqlite.integrity import find_damage, is_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage.disk_files import open_lock, sync_file
 
-LARGE_PAGES, STEP_PAGES = 65_536, 2048
-"""A database of more than 256 MiB is copied in steps of 8 MiB."""
+LARGE_PAGES = 65_536
+"""A database with more pages (256 MiB) is copied in steps."""
+STEP_PAGES = 2048
+"""The pages of one step (8 MiB)."""
 
 
 def copy_database(database: Path, target: Path, *, of_node: bool = False, durable: bool = True) -> None:
@@ -58,7 +60,7 @@ def first_damage(database: Path) -> str | None:
     """The first finding of :func:`find_damage` in a file. Raises sqlite3.Error if it cannot be read."""
     try:
         with contextlib.closing(connect(database, read_only=True)) as connection:
-            connection.execute("BEGIN")  # a server of an older release may end the trust in the seals
+            connection.execute("BEGIN")  # a server of an older release may end the trust in the checksums
             return next(iter(find_damage(connection)), None)
     except UnicodeDecodeError:  # the message of an error quotes damaged text
         return "the schema is malformed"

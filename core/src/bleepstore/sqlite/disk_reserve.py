@@ -60,7 +60,7 @@ def spends(command: Command, state: Transaction) -> bool:
     elif isinstance(command, CreateJob | AddJobTasks):
         try:
             return not (
-                _is_for_deletion(command, state) and weight(command) <= _room_for_jobs(state.connection)
+                _is_for_deletion(command, state) and weight(command) <= _space_for_jobs(state.connection)
             )
         except (sqlite3.Error, OSError):
             return True
@@ -74,7 +74,7 @@ def _is_for_deletion(command: CreateJob | AddJobTasks, state: Transaction) -> bo
     return row is not None and is_deletion(row[0])
 
 
-def _room_for_jobs(db: sqlite3.Connection) -> int:
+def _space_for_jobs(db: sqlite3.Connection) -> int:
     """Bytes by which the data in the database may still grow, if the reserve is given up."""
     path = Path(db.execute("PRAGMA database_list").fetchone()[2])
     pages, free_pages, page_size = (
@@ -82,10 +82,10 @@ def _room_for_jobs(db: sqlite3.Connection) -> int:
         for name in ("page_count", "freelist_count", "page_size")
     )
     disk = shutil.disk_usage(path.parent)
-    room = disk.free + path.stat().st_size - (pages - free_pages) * page_size
+    space = disk.free + path.stat().st_size - (pages - free_pages) * page_size
     with contextlib.suppress(FileNotFoundError):
-        room += path.with_name(f"{path.name}-reserve").stat().st_size
-    return room - _reserve_size(disk.total) // LEFT_BY_JOBS
+        space += path.with_name(f"{path.name}-reserve").stat().st_size
+    return space - _reserve_size(disk.total) // LEFT_BY_JOBS
 
 
 def full_below(disk_bytes: int) -> int:

@@ -45,7 +45,7 @@ from bleepstore.sqlite.concurrency.writer_socket import check_private, socket_el
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.maintenance.backfill_task import fill_in_background
-from bleepstore.sqlite.maintenance.database_measures import measures, seal_measures
+from bleepstore.sqlite.maintenance.database_measures import checksum_measures, measures
 from bleepstore.sqlite.maintenance.overhead_counting import count_overhead
 from bleepstore.sqlite.moved_database import DatabasePath
 from bleepstore.sqlite.reader import Reader
@@ -67,8 +67,10 @@ ROLE_GATHERING = 2.0
 apply all of them in order."""
 ROLE_WATCH = 1.0
 """Seconds between two checks of the writer and of the path of the database."""
-MIN_REOPEN_DELAY, MAX_REOPEN_DELAY = REOPEN_FIRST, REOPEN_LONGEST = 1.0, 60.0  # with their old names
-"""Seconds between two attempts to replace a writer that has failed."""
+MIN_REOPEN_DELAY = REOPEN_FIRST = 1.0  # with its old name
+"""Minimum seconds between two attempts to replace a writer that has failed."""
+MAX_REOPEN_DELAY = REOPEN_LONGEST = 60.0  # with its old name
+"""Maximum seconds between two such attempts."""
 COMMAND_TIMEOUT = COMMAND_PATIENCE = 12.0  # with its old name
 """Timeout of a command in seconds, if the writer does not answer. Longer than the writer waits for a lock."""
 NO_WRITER = "the process with the writer role does not answer"
@@ -281,7 +283,7 @@ class SqliteEngine(SqliteReads):
             self._path,
             durable=self._durable,
             new_store_id=lambda: secrets.token_hex(16),
-            seals_can_wait=not self.replicated,
+            checksums_can_wait=not self.replicated,
         )
         writer: CommandQueue | None = None
         try:
@@ -352,7 +354,7 @@ class SqliteEngine(SqliteReads):
 
     async def measures(self) -> Sequence[Measure]:
         level = self._reader.feature_level()
-        return (*measures(self._path, self._horizon.queued, level), *seal_measures(self._reader))
+        return (*measures(self._path, self._horizon.queued, level), *checksum_measures(self._reader))
 
     async def _gather(self, server: CommandServer) -> None:
         """Wait until the other processes have sent the commands that they held while there was no writer."""

@@ -1,7 +1,7 @@
 """Finds and reports damage of a database: https://www.sqlite.org/pragma.html#pragma_integrity_check.
 
 ``quick_check`` is not enough, because it does not compare indexes with their tables. Neither finds a changed
-value that leaves the order of the keys intact, so the rows are also compared with their ``seals``.
+value that leaves the order of the keys intact, so the rows are also compared with their checksums.
 """
 
 from __future__ import annotations

@@ -68,10 +68,10 @@ from bleepstore.sqlite.schema import connect
 
 T = TypeVar("T")
 
-_SEAL = "(SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2)"
-_OBJECT = f"SELECT {OBJECT_COLUMNS}, {_SEAL} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
+_STORED_CHECKSUM = "(SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2)"
+_OBJECT = f"SELECT {OBJECT_COLUMNS}, {_STORED_CHECKSUM} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
 _OBJECT_DATA = (
-    f"SELECT {OBJECT_COLUMNS}, {_SEAL}, i.crc, i.data FROM current c "
+    f"SELECT {OBJECT_COLUMNS}, {_STORED_CHECKSUM}, i.crc, i.data FROM current c "
     f"{JOIN_INLINE.format('c.inline')} WHERE c.bucket_id = ?1 AND c.key = ?2"
 )
 _VERSION = f"SELECT {OBJECT_COLUMNS}, c.marker FROM ({{}}) c"
@@ -84,7 +84,7 @@ _IN_BOTH_TABLES = (
     f"UNION ALL SELECT {_VERSION_COLUMNS}, marker IS NOT 0 FROM history "
     "WHERE bucket_id = ?1 AND key = ?2 AND {0}"
 )
-"""``marker`` is NULL only for the row of ``current``, also if a row of ``history`` is damaged."""
+"""``marker`` is NULL only for the row of ``current``, even if a row of ``history`` is damaged."""
 # One statement: between two statements, a version could move from one table to the other.
 _BY_ID = _IN_BOTH_TABLES.format("seq = ?3 AND version = ?4")
 _BY_NULL = _IN_BOTH_TABLES.format(IS_NULL_VERSION)

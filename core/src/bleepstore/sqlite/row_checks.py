@@ -1,4 +1,4 @@
-"""Finds rows that contradict each other, although SQLite's structure and their seals are intact."""
+"""Finds rows that contradict each other, although SQLite's structure and their checksums are intact."""
 
 from __future__ import annotations
 

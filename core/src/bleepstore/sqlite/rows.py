@@ -76,7 +76,7 @@ OF_KEPT_ID = f"bucket_id = ?1 AND key = ?2 AND version IN (?3, '{IMPORTED_VERSIO
 """Selects the row of a replica or of an imported version in ``replicas``."""
 KEPT_SEQ = f"SELECT seq FROM replicas WHERE {OF_KEPT_ID}"
 IS_NULL_VERSION = "version IS NULL AND +version IS NULL"
-"""The first term uses the index ``history_null``, which has no seals. The second one reads the row itself."""
+"""The first term uses the index ``history_null``, which has no checksums. The second reads the row itself."""
 _INLINE_ROW = "rowid = (SELECT rowid FROM inline WHERE blob = ?1) AND +blob = ?1"
 """A damaged index could lead to the intact bytes of another blob. So the name in the row is compared too."""
 READ_INLINE = f"SELECT crc, data FROM inline WHERE {_INLINE_ROW}"
@@ -89,7 +89,7 @@ HIDDEN_NULL = f"""
     WHERE NOT EXISTS (SELECT 1 FROM history
             WHERE bucket_id = ?1 AND key = ?2 AND seq = s.seq AND typeof(version) = 'text')
         AND seq NOT IN (SELECT seq FROM history WHERE bucket_id = ?1 AND key = ?2 AND {IS_NULL_VERSION})"""
-"""Finds a seal among the oldest of a key whose row has no version id, and is not in that index either."""
+"""Finds one of the oldest checksums of a key whose row has no version id, and is not in that index."""
 PART_COLUMNS = "number, size, etag, modified, checksum"
 KEY_COLUMNS = "id, kms_key, generation, provider, provider_key, wrapped"
 KEY_CHECKSUM = "key-checksum/"
@@ -292,7 +292,9 @@ def dump_attributes(attributes: Attributes) -> str:
 def load_attributes(text: str) -> Attributes:
     items, _ = _scan(text, 0)
     attributes = _new(Attributes)
-    attributes.headers, attributes.metadata, attributes.storage_class = items[0], items[1], items[2]
+    attributes.headers = items[0]
+    attributes.metadata = items[1]
+    attributes.storage_class = items[2]
     attributes.checksum = attributes.encryption = None
     if items[3] is not None:
         attributes.checksum = checksum = _new(Checksum)

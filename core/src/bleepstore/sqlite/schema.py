@@ -36,8 +36,8 @@ LOG_BYTES = 64 * 1024 * 1024
 
 OLDEST_SQLITE = (3, 33)
 """The first version with UPDATE FROM, see https://sqlite.org/lang_update.html."""
-ROOM_FOR_SEALS = 1024 * 1024
-"""With fewer free bytes, the tables of seals could take the space that deletions need."""
+SPACE_FOR_CHECKSUMS = 1024 * 1024
+"""With fewer free bytes, the checksum tables could take the space that deletions need."""
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -66,11 +66,11 @@ def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
 
 
 def open_writer(
-    path: Path, *, durable: bool, new_store_id: Callable[[], str], seals_can_wait: bool = False
+    path: Path, *, durable: bool, new_store_id: Callable[[], str], checksums_can_wait: bool = False
 ) -> sqlite3.Connection:
     """The writer's connection. Makes the database if it does not exist.
 
-    ``seals_can_wait``: on a full disk, the store of an older release gets no tables of seals.
+    ``checksums_can_wait``: on a full disk, the store of an older release gets no checksum tables.
     Raises :class:`MetadataFailed` if the file is not a BleepStore database of this version, or does not match
     its write-ahead log; OSError if it cannot be made.
     """
@@ -101,12 +101,12 @@ def open_writer(
             _create(connection, new_store_id())
         else:
             migrate(connection)
-            if _seals_a_table_again(connection):
+            if _replaces_checksums(connection):
                 record_hidden_damage(path)
             if (
-                seals_can_wait
+                checksums_can_wait
                 and not has_checksum_tables(connection)
-                and not _add_seal_tables(connection, path)
+                and not _add_checksum_tables(connection, path)
             ):
                 log.warning("%s: the disk is full, so rows get no checksums until the next start", path)
                 attach_empty_checksums(connection)
@@ -124,16 +124,16 @@ def open_writer(
     return connection
 
 
-def _seals_a_table_again(connection: sqlite3.Connection) -> bool:
+def _replaces_checksums(connection: sqlite3.Connection) -> bool:
     """Whether checksums will be replaced. A backfill that was interrupted inside a table only continues."""
     query = f"{TRUSTED} AND (tables = {len(CHECKSUMMED)} OR k1 IS NOT NULL)"
     return has_checksum_tables(connection) and connection.execute(query).fetchone() is None
 
 
-def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:
+def _add_checksum_tables(connection: sqlite3.Connection, path: Path) -> bool:
     """Add the checksum tables. Returns whether the disk had space for them."""
     disk = shutil.disk_usage(path.parent)
-    if disk.free < ROOM_FOR_SEALS:
+    if disk.free < SPACE_FOR_CHECKSUMS:
         return False
     try:
         begin_checksums(connection)

@@ -103,13 +103,13 @@ class Shrinking:
 
     async def _shrink(self) -> None:
         while (free := self._pragma("freelist_count")) > SPARE_PAGES:
-            has_room = self._has_room()
+            has_ample_space = self._has_ample_space()
             pages = self._pragma("page_count")
-            if pages - free <= FEW_PAGES and not has_room:
+            if pages - free <= FEW_PAGES and not has_ample_space:
                 await self._rebuild()
             else:
                 await self._apply(Shrink(id="", at=0, seconds=STEP))
-                await asyncio.sleep(STEP * REST if has_room else 0)
+                await asyncio.sleep(STEP * REST if has_ample_space else 0)
 
     async def _rebuild(self) -> None:
         with closing(self._connect()) as connection:
@@ -127,6 +127,6 @@ class Shrinking:
     def _pragma(self, name: str) -> int:
         return int(self._query(f"PRAGMA {name}", ())[0][0])
 
-    def _has_room(self) -> bool:
+    def _has_ample_space(self) -> bool:
         disk = shutil.disk_usage(self._path.parent)
         return disk.free > disk.total // ROOMY

@@ -20,7 +20,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.claims import check_unclaimed
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.integrity import with_remedy
-from bleepstore.sqlite.maintenance.database_measures import seal_measures
+from bleepstore.sqlite.maintenance.database_measures import checksum_measures
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
@@ -135,7 +135,7 @@ class SnapshotEngine(SqliteReads):
         self._open.close()
 
     async def measures(self) -> Sequence[Measure]:
-        return seal_measures(self._reader)
+        return checksum_measures(self._reader)
 
     async def apply(self, command: Command) -> Any:
         raise MetadataUnavailable(f"{self._path.parent}: is opened read-only")

@@ -1,7 +1,7 @@
 """Copies the rows of snapshots and forks, and releases the rows of dropped ones.
 
 The request that began the work does it while its client waits. A task of the store joins all work that lasts
-longer than a moment, also after a crash, and also if the feature that began it is no longer installed. The
+longer than a moment, even after a crash, and even if the feature that began it is no longer installed. The
 cursor is in the database, so both can send commands for the same bucket.
 """
 
@@ -19,8 +19,12 @@ from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, CopyRows, D
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 
-COPIED_ROWS, DROPPED_ROWS, MIN_ROWS = 500, 100, 20
-"""Rows of one command while no client uses the server: a few milliseconds. Under load it has fewer."""
+COPIED_ROWS = 500
+"""Rows that one command copies while no client uses the server. That takes a few milliseconds."""
+DROPPED_ROWS = 100
+"""Rows that one command drops while no client uses the server."""
+MIN_ROWS = 20
+"""Under load a command has fewer rows, but at least this many."""
 TURN = 1.0
 """Seconds for which the task works on one bucket before it turns to the next."""
 HEAD_START = 0.5

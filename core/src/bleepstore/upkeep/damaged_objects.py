@@ -145,17 +145,17 @@ def has_ending(blob: str, endings: range) -> bool:
 
 async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> None:
     """End the problems of objects that no longer exist. A copy or a renamed object may have the blob."""
-    mended = []
+    repaired = []
     replaced = set()
     for problem in problems:
         found = _Found(*json.loads(problem.state))
         result = "damaged" if problem.subject == MORE else await _check(services, found)
         if result != "damaged":
-            mended.append(problem.subject)
+            repaired.append(problem.subject)
         if result == "replaced" and found.blob:
             replaced.add(found.blob)
     holders = await services.metadata.holders(sorted(replaced)) if replaced else ()
-    for subject in mended:
+    for subject in repaired:
         services.problems.resolve(KIND, subject)
     await record_holders(services, holders, "it shares its data with an object that was found damaged")
 

@@ -56,10 +56,10 @@ class FollowingSink(EventSink):
         """Deliver events until cancelled."""
 
     def forget(self, last: int, account: str | None = None) -> None:
-        """Called when events up to the seq ``last`` were dropped: those of an account, or all."""
+        """Forget the dropped events up to the seq ``last``: those of an account, or all."""
 
     def count_dropped(self, services: Services, events: int) -> None:
-        """Called after ``events`` were dropped, because they had waited too long."""
+        """Count ``events`` that were dropped because they had waited too long."""
 
     async def deliver(self, events: Sequence[Event]) -> None:
         """Fail, because :meth:`follow` delivers the events instead."""
@@ -122,7 +122,7 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
             await asyncio.sleep(services.settings.upkeep.interval)
             if (removed or is_cluster) and (kept := await _removed_sinks(services, sinks)) != removed:
                 await _report_abandoned(services, sinks, kept)
-                await _apply_with_room(services, _follow_events(services, sinks, removed := kept), interval)
+                await _apply_or_wait(services, _follow_events(services, sinks, removed := kept), interval)
 
     async def run(services: Services) -> None:
         removed: Collection[str] = ()
@@ -131,12 +131,12 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
             await _report_abandoned(services, sinks, removed)
         await FailingWork.of(services).keep_only(SINK_FAILING, [sink.name for sink in sinks])
         command = _follow_events(services, sinks, removed)
-        is_stored = await _apply_if_room(services, command)
+        is_stored = await _apply_unless_full(services, command)
         services.report("events", f"delivers to {', '.join(sink.name for sink in sinks) or 'nothing'}")
         try:
             async with asyncio.TaskGroup() as group:
                 if not is_stored:  # until then the known sinks get their events
-                    group.create_task(_apply_with_room(services, command, interval), name="list of sinks")
+                    group.create_task(_apply_or_wait(services, command, interval), name="list of sinks")
                 group.create_task(bound(services, removed), name="bound of events")
                 for sink in sinks:
                     group.create_task(follow(services, sink), name=f"events for {sink.name}")
@@ -161,7 +161,7 @@ def _follow_events(services: Services, sinks: Sequence[EventSink], removed: Coll
     return FollowEvents(**services.stamp(), sinks=tuple(names), followers=tuple(sorted(followers)))
 
 
-async def _apply_if_room(services: Services, command: Command) -> bool:
+async def _apply_unless_full(services: Services, command: Command) -> bool:
     """Apply a command. Returns ``False`` if the disk is full."""
     try:
         await services.metadata.apply(replace(command, **services.stamp()))
@@ -170,12 +170,12 @@ async def _apply_if_room(services: Services, command: Command) -> bool:
     return True
 
 
-async def _apply_with_room(services: Services, command: Command, interval: float = INTERVAL) -> None:
-    """Apply a command. If the disk is full, log that once and wait for room."""
-    if await _apply_if_room(services, command):
+async def _apply_or_wait(services: Services, command: Command, interval: float = INTERVAL) -> None:
+    """Apply a command. If the disk is full, log that once and wait for free space."""
+    if await _apply_unless_full(services, command):
         return
     log.warning("the disk is full: the positions of event sinks are stored when it has room again")
-    while not await _apply_if_room(services, command):  # noqa: ASYNC110
+    while not await _apply_unless_full(services, command):  # noqa: ASYNC110
         await asyncio.sleep(interval)
 
 
@@ -229,7 +229,7 @@ async def deliver_events(services: Services, sink: EventSink) -> int:
         hanging.cancel()
     failing.recovered(SINK_FAILING, sink.name)
     command = MoveCursor(**services.stamp(), sink=sink.name, seq=events[-1].seq)
-    await _apply_with_room(services, command)
+    await _apply_or_wait(services, command)
     return len(events)
 
 

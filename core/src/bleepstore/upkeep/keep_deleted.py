@@ -90,7 +90,7 @@ async def forget_if_versioned(services: Services, bucket: int) -> None:
     is_versioned = await services.metadata.bucket_document(bucket, VERSIONING) == ENABLED
     stored = await services.metadata.bucket_document(bucket, KEEP_DELETED)
     if is_versioned and stored is not None and read_setting(stored).off:
-        with suppress(Refused, MetadataFull):  # the bucket was deleted, or a later round has room for this
+        with suppress(Refused, MetadataFull):  # the bucket was deleted, or a later round has space for this
             await _put(services, bucket, KEEP_DELETED, None)
 
 

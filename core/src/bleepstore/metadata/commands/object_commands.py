@@ -57,8 +57,8 @@ class CommitObject(Command, WithProperties):
 class CopyObject(Command, WithProperties):
     """Make an object version that shares the source's bytes. Result: Committed.
 
-    Refused: NO_SUCH_BUCKET, QUOTA_EXCEEDED, Condition's; SOURCE_CHANGED, also if the source is encrypted
-    with another key than ``properties`` names.
+    Refused: NO_SUCH_BUCKET, QUOTA_EXCEEDED, Condition's; SOURCE_CHANGED, which includes a source that is
+    encrypted with another key than ``properties`` names.
     """
 
     is_short = True

@@ -54,8 +54,8 @@ class CommitPart(Command):
 class CopyPart(Command):
     """Add or replace a part that shares a span of the source's bytes. Result: Committed.
 
-    Refused: NO_SUCH_BUCKET, NO_SUCH_UPLOAD, QUOTA_EXCEEDED; SOURCE_CHANGED, also if the source is encrypted
-    with another key than the upload.
+    Refused: NO_SUCH_BUCKET, NO_SUCH_UPLOAD, QUOTA_EXCEEDED; SOURCE_CHANGED, which includes a source that is
+    encrypted with another key than the upload.
     """
 
     is_short = True

@@ -114,7 +114,7 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     db = transaction.connection
     usage = transaction.usage
     values: dict[str, Any] = {"source": source, "target": target, "first": first, "last": last}
-    # Else the copy of a damaged row would get a right seal.
+    # Otherwise the copy of a damaged row would get a valid checksum.
     check_where(db, "current", "bucket_id = :source AND key BETWEEN :first AND :last", values)
     check_where(db, "copied_keys", "target = :target AND key BETWEEN :first AND :last", values)
     is_checked = transaction.facts(source).annotated and "annotations" in checksummed_tables(db)

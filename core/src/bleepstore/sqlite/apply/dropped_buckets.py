@@ -79,6 +79,6 @@ def drop_rows(transaction: Transaction, command: DropRows) -> bool:
             left -= rows
         if left <= 0:
             return False
-        check(db, table, target)  # finds a seal without a row
+        check(db, table, target)  # finds a checksum without a row
     bucket_commands.remove_bucket(transaction, target)
     return True

@@ -118,7 +118,7 @@ def _seq_below_newer(transaction: Transaction, bucket: int, key: bytes, replica:
     row_checksums.check_where(transaction.connection, "history", row_checksums.NEWEST, (bucket, key))
     with closing(transaction.connection.execute(_NEWEST_FIRST, (bucket, key))) as rows:
         for seq, modified, version in rows:
-            # The rows down to this one decide. A hidden row shifts the rows against their seals.
+            # The rows down to this one decide. A hidden row shifts the rows against their checksums.
             row_checksums.check_where(
                 transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or seq + 1)
             )

@@ -50,7 +50,7 @@ def walk_existing(transaction: Transaction, command: c.WalkExisting) -> bool:
     if walked is None:
         return False
     transaction.next()
-    # It also finds the keys that have only a seal. Without damage, all nodes get the same keys.
+    # It also finds the keys that have only a checksum. Without damage, all nodes get the same keys.
     keys = KeyRange.of_bucket(("current", "history"), command.bucket, "", "").after((command.bucket, walked))
     seen = 0
     for _, key in keys.keys(db, command.keys):

@@ -128,7 +128,7 @@ def version_removed(transaction: Transaction, bucket: int, key: bytes, seq: int,
     db.execute(f"DELETE FROM replication_queue WHERE {VERSION}", (bucket, key, seq))
     db.execute(f"DELETE FROM replication_ledger WHERE {VERSION}", (bucket, key, seq))
     db.execute(f"DELETE FROM replicas WHERE {OF_KEPT_ID}", (bucket, key, version))
-    check_entries(transaction, bucket, key, seq)  # finds a seal without a row
+    check_entries(transaction, bucket, key, seq)  # finds a checksum without a row
     check_where(db, "replicas", OF_KEPT_ID, (bucket, key, version))
 
 

@@ -16,7 +16,7 @@ from bleepstore.sqlite.integrity import is_damage, record_damage
 
 
 def is_intact(transaction: Transaction, tables: Sequence[str], *key: object) -> bool:
-    """Whether the rows with this key fit their seals. If not, it records the problem or raises."""
+    """Whether the rows with this key fit their checksums. If not, it records the problem or raises."""
     db = transaction.connection
     try:
         for table in tables:

@@ -206,7 +206,7 @@ class UsageCounters:
         self._accounts.clear()
 
     def of_bucket(self, bucket: int) -> Usage:
-        """The usage of one bucket, also if it has no quota."""
+        """The usage of one bucket, even if it has no quota."""
         return self._read(self.owner(bucket), bucket)
 
     def overhead_of(self, bucket: int) -> int:
@@ -269,7 +269,7 @@ def has_damaged_counters(connection: sqlite3.Connection) -> bool:
 def count_all(connection: sqlite3.Connection) -> None:
     """Recount every bucket, after damage or after a release that does not count usage. Quotas stay."""
     connection.execute("BEGIN IMMEDIATE")
-    # No number may be used twice, so the higher one wins. Until they are equal again, no seal is trusted.
+    # No number may be used twice, so the higher one wins. Until they are equal again, no checksum is trusted.
     connection.execute("UPDATE state SET seq = max(CAST(seq AS INT), CAST(counted AS INT)), counted = -1")
     connection.execute("DELETE FROM usage WHERE max_objects IS NULL AND max_bytes IS NULL")
     counters = UsageCounters(connection)

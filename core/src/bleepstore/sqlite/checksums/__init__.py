@@ -1,1 +1,1 @@
-"""Seals, which are the checksums of rows (``specs/row-checksums.md``), and descriptions of damaged rows."""
+"""The checksums of rows (``specs/row-checksums.md``), and descriptions of damaged rows."""

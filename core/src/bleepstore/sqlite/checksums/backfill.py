@@ -1,4 +1,4 @@
-"""The command FillChecksums, which seals some of the rows that an older release has written."""
+"""The command FillChecksums, which adds checksums to some of the rows that an older release has written."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED, key_order
 ROWS = 300
 """Rows of one step."""
 UNFINISHED = f"SELECT done, total FROM seal_progress WHERE tables < {len(CHECKSUMMED)}"
-"""The rows that were sealed, and their number at the beginning or NULL. No row: all tables are sealed."""
+"""Selects how many rows got a checksum, and their total at the start or NULL. No row: all are complete."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class FillChecksums(Command):
-    """Seal the next rows. It changes no row of the store, and so it is never in a replicated log."""
+    """Add the checksums of the next rows. It changes no row of the store, so no replicated log has it."""
 
-    is_short = True  # in a thread, each seal would wait for the interpreter lock
+    is_short = True  # in a thread, each checksum would wait for the interpreter lock
 
     total: int | None = None
     """The number of rows in all tables, if it has been counted."""
@@ -31,19 +31,19 @@ def fill_checksums(database: sqlite3.Connection, command: FillChecksums) -> None
     left = ROWS
     done = 0
     for table in [*CHECKSUMMED][tables:]:
-        sealed = CHECKSUMMED[table]
-        if cursor[0] is None and (left := left - _delete_old_seals(database, table, left)) == 0:
+        covered = CHECKSUMMED[table]
+        if cursor[0] is None and (left := left - _delete_old_checksums(database, table, left)) == 0:
             break
         with any_text(database):
-            rows = _next_rows(database, table, cursor[: sealed.width], left)
-        marks = [f"?{number}" for number in range(1, sealed.columns.count(",") + 2)]
-        # The triggers have sealed the rows that were written in the meantime.
-        values = f"{', '.join(marks[: sealed.width])}, seal({', '.join(marks)})"
-        insert = f"INSERT OR IGNORE INTO {table}_seals ({sealed.keys}, seal) VALUES ({values})"
+            rows = _next_rows(database, table, cursor[: covered.width], left)
+        marks = [f"?{number}" for number in range(1, covered.columns.count(",") + 2)]
+        # The triggers have added the checksums of the rows that were written in the meantime.
+        values = f"{', '.join(marks[: covered.width])}, seal({', '.join(marks)})"
+        insert = f"INSERT OR IGNORE INTO {table}_seals ({covered.keys}, seal) VALUES ({values})"
         database.executemany(insert, rows)
         left, done = left - len(rows), done + len(rows)
         if left == 0:
-            cursor = [*rows[-1][: sealed.width], None, None, None][:4]
+            cursor = [*rows[-1][: covered.width], None, None, None][:4]
             break
         tables, cursor = tables + 1, [None] * 4
     database.execute(
@@ -53,7 +53,7 @@ def fill_checksums(database: sqlite3.Connection, command: FillChecksums) -> None
     )
 
 
-def _delete_old_seals(database: sqlite3.Connection, table: str, limit: int) -> int:
+def _delete_old_checksums(database: sqlite3.Connection, table: str, limit: int) -> int:
     keys = CHECKSUMMED[table].keys
     return database.execute(
         f"DELETE FROM {table}_seals WHERE ({keys}) IN (SELECT {keys} FROM {table}_seals LIMIT ?)", (limit,)
@@ -61,7 +61,7 @@ def _delete_old_seals(database: sqlite3.Connection, table: str, limit: int) -> i
 
 
 def _next_rows(database: sqlite3.Connection, table: str, cursor: list[Any], limit: int) -> list[Any]:
-    sealed = CHECKSUMMED[table]
+    covered = CHECKSUMMED[table]
     ranges: list[tuple[str, list[Any]]]
     if cursor[0] is None:
         ranges = [("TRUE", [])]
@@ -71,9 +71,9 @@ def _next_rows(database: sqlite3.Connection, table: str, cursor: list[Any], limi
             ("(bucket_id, key) > (?, ?)", cursor[:2]),
         ]
     else:
-        ranges = [(f"({sealed.keys}) > ({', '.join('?' * sealed.width)})", cursor)]
+        ranges = [(f"({covered.keys}) > ({', '.join('?' * covered.width)})", cursor)]
     rows: list[Any] = []
     for where, values in ranges:
-        query = f"SELECT {sealed.columns} FROM {table} WHERE {where} ORDER BY {key_order(table)} LIMIT ?"
+        query = f"SELECT {covered.columns} FROM {table} WHERE {where} ORDER BY {key_order(table)} LIMIT ?"
         rows += database.execute(query, (*values, limit - len(rows)))
     return rows

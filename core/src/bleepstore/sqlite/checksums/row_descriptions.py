@@ -32,7 +32,7 @@ class DamagedKey(NamedTuple):
     table: str
     key: tuple[Any, ...]
     is_missing: bool
-    """Only the seal of the row was found."""
+    """Only the checksum of the row was found."""
 
 
 def describe_rows(database: sqlite3.Connection, rows: Sequence[DamagedKey]) -> list[str]:

@@ -1,4 +1,4 @@
-"""Compares all rows with their seals, for scrub, backups and the nodes of a cluster."""
+"""Compares all rows with their checksums, for scrub, backups and the nodes of a cluster."""
 
 from __future__ import annotations
 
@@ -59,29 +59,30 @@ def _text_or_bytes(text: bytes) -> str | bytes:
 def _steps_of_table(
     database: sqlite3.Connection, table: str, damaged: list[DamagedKey], limit: int
 ) -> Iterator[None]:
-    sealed = CHECKSUMMED[table]
+    covered = CHECKSUMMED[table]
     changed = list[Any]()
     orphans = list[Any]()
-    stored = f"SELECT seal FROM {table}_seals WHERE {sealed.same_key('t')}"
-    cursor = database.execute(f"SELECT {sealed.columns}, ({stored}) FROM {table} t")
+    stored = f"SELECT seal FROM {table}_seals WHERE {covered.same_key('t')}"
+    cursor = database.execute(f"SELECT {covered.columns}, ({stored}) FROM {table} t")
     while len(changed) < limit and (rows := cursor.fetchmany(ROWS)):
         changed += [row for row in rows if not fits(row[:-1], row[-1])]
         yield
-    present = f"SELECT 1 FROM {table} WHERE {sealed.same_key('s')}"
-    cursor = database.execute(f"SELECT {sealed.keys}, seal, EXISTS ({present}) FROM {table}_seals s")
+    present = f"SELECT 1 FROM {table} WHERE {covered.same_key('s')}"
+    cursor = database.execute(f"SELECT {covered.keys}, seal, EXISTS ({present}) FROM {table}_seals s")
     while len(orphans) < limit and (rows := cursor.fetchmany(ROWS)):
         orphans += [row[:-1] for row in rows if not row[-1]]
         yield
     cursor.close()
     keys = []
     for row in changed[:limit]:
-        key = row[: sealed.width]
-        # A flip in a key leaves a row without a seal, and a seal without a row. The seal fits the true key.
+        key = row[: covered.width]
+        # A flipped bit in a key leaves a row without a checksum, and a checksum without a row. That checksum
+        # has the true key.
         for orphan in orphans[:MAX_FINDINGS]:
             if fits(row[:-1], orphan[-1]):
                 orphans.remove(orphan)
                 break
-            if fits((*orphan[:-1], *row[sealed.width : -1]), orphan[-1]):
+            if fits((*orphan[:-1], *row[covered.width : -1]), orphan[-1]):
                 key = orphan[:-1]
                 orphans.remove(orphan)
                 break

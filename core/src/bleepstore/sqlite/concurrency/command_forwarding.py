@@ -51,9 +51,12 @@ FRAME = 64 * 1024 * 1024
 """Maximum size in bytes of a payload, and of all commands of a worker that wait for replies."""
 WRITER = 0
 """Frame number of the control messages READY, LEAVING and MARK."""
-READY, LEAVING, MARK = b"ready " + DIGEST, b"leaving", b"mark"
-"""READY: the writer accepts commands. LEAVING: the writer is stopping. MARK: the writer asks a worker to
-confirm that it has sent all earlier commands, and the worker answers with MARK."""
+READY = b"ready " + DIGEST
+"""The writer accepts commands."""
+LEAVING = b"leaving"
+"""The writer is stopping."""
+MARK = b"mark"
+"""The writer asks a worker to confirm that it has sent all earlier commands. The worker replies MARK."""
 SUBMITTED = struct.Struct(">dH")
 """The time of a command's submission, and the length of its account. The account and the command follow."""
 LATE = 0.25

@@ -1,1 +1,1 @@
-"""The statements that create the tables: those of every store, of features and of seals."""
+"""The statements that create the tables: those of every store, of features and of checksums."""

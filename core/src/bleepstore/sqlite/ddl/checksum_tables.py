@@ -1,12 +1,12 @@
-"""The tables of seals. A seal is the checksum of one row. See ``specs/row-checksums.md``.
+"""The tables with the checksums of rows. See ``specs/row-checksums.md``.
 
-::
+The SQL calls a checksum ``seal``. These names are stored, so they cannot change::
 
-    T_seals         the key of a row of the table T -> its seal
+    T_seals         the key of a row of the table T -> its checksum
     seal_progress   one row: how many tables have all their checksums, and the cursor in the next one
 
-A changed row differs from its seal, and a changed key leaves a seal without a row. Seals are not a column of
-the rows, because the salvage of release 0.5 rejects longer rows. They are not part of the replicated state.
+A changed row differs from its checksum, and a changed key leaves a checksum without a row. Checksums are not
+a column of the rows, because the salvage of release 0.5 rejects longer rows. They are not replicated.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from zlib_ng.zlib_ng import crc32
 
 
 class CoveredColumns(NamedTuple):
-    """The columns of a table that its seals cover, separated by ``, ``."""
+    """The columns of a table that its checksums cover, separated by ``, ``."""
 
+    # Do not rename these fields: stores have a checksum of their names (`row_checksums._LAYOUT`).
     typed_keys: str
     """The key columns with their types. With other types, SQLite would not use the index in a join."""
     others: str = ""
@@ -89,11 +90,11 @@ CHECKSUMMED = {
     ),
     "job_tasks": CoveredColumns("job INTEGER, number INTEGER", "bucket, key, version, status, code, message"),
 }
-"""The tables with seals, in the order in which an older store gets them."""
+"""The tables with checksums, in the order in which an older store gets them."""
 
 
 def key_order(table: str) -> str:
-    """The order of the rows of a table, and of its seals."""
+    """The order of the rows of a table, and of its checksums."""
     return CHECKSUMMED[table].keys + (" DESC" if table == "history" else "")
 
 
@@ -105,9 +106,9 @@ def checksum_table_statements() -> list[str]:
     return [
         *(
             f"CREATE TABLE IF NOT EXISTS {table}_seals "
-            f"({sealed.typed_keys}, seal INTEGER, mark TEXT DEFAULT '', "
+            f"({covered.typed_keys}, seal INTEGER, mark TEXT DEFAULT '', "
             f"PRIMARY KEY ({key_order(table)})) WITHOUT ROWID"
-            for table, sealed in CHECKSUMMED.items()
+            for table, covered in CHECKSUMMED.items()
         ),
         "CREATE INDEX IF NOT EXISTS buckets_seals_by_name ON buckets_seals (name)",
         "CREATE TABLE IF NOT EXISTS seal_progress (form, restored, tables, done, total, k1, k2, k3, k4)",

@@ -1,4 +1,4 @@
-"""The tables of the database. The other modules of this folder have those of features and of seals.
+"""The tables of the database. The other modules of this folder have those of features and of checksums.
 
 ::
 

@@ -1,8 +1,8 @@
 """Pages for background tasks, which leave out damaged rows and record the problem.
 
-A page is read in the thread and checked on the loop, where a seal does not wait for the interpreter lock.
-Only after a mismatch it is read again key by key. The keys then also come from the seals, because a changed
-key hides its row, and can end a scan early.
+A page is read in the thread and checked on the loop, where a checksum does not wait for the interpreter lock.
+Only after a mismatch is it read again key by key. The keys then also come from the checksums, because a
+changed key hides its row, and can end a scan early.
 """
 
 from __future__ import annotations

@@ -97,7 +97,7 @@ async def upstream_states(
 async def expired_uploads(reader: Reader, scan: Scan, before: int, limit: int) -> Sequence[UploadRecord]:
     """Uploads of deleted buckets, then uploads without changes since ``before``, oldest first.
 
-    The scan uses indexes, which have no seals. So each upload is read again.
+    The scan uses indexes, which have no checksums. So each upload is read again.
     """
     wanted = limit
     while True:

@@ -19,7 +19,7 @@ def keep_private(path: Path) -> None:
     Raises OSError if the file cannot be made.
     """
     files = (path, path.with_name(f"{path.name}-wal"), path.with_name(f"{path.name}-shm"))
-    # Without modes, the files that SQLite makes would get the rights of their folder.
+    # Without modes, the files that SQLite makes would get the permissions of their folder.
     for file in files[:1] if system.HAS_USER_IDS else files:
         if not is_present(file):
             os.close(file_calls.open(file, os.O_RDWR | os.O_CREAT, PRIVATE))

@@ -47,7 +47,8 @@ class FoldedNote:
         self._salt, self._began, self._folded = self._read()
         self._minimum = self._required_seq()
         if self._minimum is None:  # the note is not about this log, or there is no log yet
-            self._salt, self._folded = None, self._seq or 0
+            self._salt = None
+            self._folded = self._seq or 0
 
     def check(self) -> None:
         """Check that the database is not older than the file on which its log began.
@@ -66,7 +67,8 @@ class FoldedNote:
         if salt is None:
             return
         if salt != self._salt:
-            self._salt, self._began = salt, self._folded
+            self._salt = salt
+            self._began = self._folded
         if seq is not None:
             self._folded = seq
         try:

@@ -114,21 +114,22 @@ def objects_page(
     # The next possible key is the same key with a zero byte appended.
     start = start_after(first, split, mark, mark + b"\0")
     found: list[ObjectColumns | ObjectEntry | str] = []
-    room = limit + 1
+    remaining = limit + 1
     # The listing does not need the keys below a common prefix. So blocks begin small, and grow while no
     # common prefix is found.
-    size = SMALL_BLOCK if split else room
+    size = SMALL_BLOCK if split else remaining
     short_blocks = 0
     while True:
-        if short_blocks >= MAX_SHORT_BLOCKS and room > 0:
-            mixed, start = _mixed(db, (bucket, end), first, split, start, min(room, MIXED_BLOCK))
+        if short_blocks >= MAX_SHORT_BLOCKS and remaining > 0:
+            mixed, start = _mixed(db, (bucket, end), first, split, start, min(remaining, MIXED_BLOCK))
             found += mixed
-            room, short_blocks = room - len(mixed), 0
-        if split and room > 0 and size == SMALL_BLOCK:  # after a full block, more objects are likely
-            rolled, start = roll_up(db, _ROLLED, (bucket, end), first, split, start, room)
+            remaining -= len(mixed)
+            short_blocks = 0
+        if split and remaining > 0 and size == SMALL_BLOCK:  # after a full block, more objects are likely
+            rolled, start = roll_up(db, _ROLLED, (bucket, end), first, split, start, remaining)
             found += rolled
-            room -= len(rolled)
-        asked = min(size, room)
+            remaining -= len(rolled)
+        asked = min(size, remaining)
         if asked <= 0:
             return Listing(entries=_joined(found)[:limit], truncated=True)
         block = _block(db, bucket, start, end, asked)
@@ -136,9 +137,9 @@ def objects_page(
         if split:
             keys = list(takewhile(lambda key: key.find(delimiter, len(prefix)) < 0, keys))
         found.append(block[: len(keys)])
-        room -= len(keys)
+        remaining -= len(keys)
         if len(keys) == len(block) < asked:
-            return Listing(entries=_joined(found)[:limit], truncated=room <= 0)
+            return Listing(entries=_joined(found)[:limit], truncated=remaining <= 0)
         if keys:  # else the block begins with a common prefix
             start = keys[-1].encode() + b"\0"
         size = size * 4 if len(keys) == len(block) else SMALL_BLOCK

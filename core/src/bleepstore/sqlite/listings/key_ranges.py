@@ -1,4 +1,4 @@
-"""Ranges of keys in tables with seals."""
+"""Ranges of keys in tables with checksums."""
 
 from __future__ import annotations
 
@@ -49,16 +49,16 @@ class KeyRange(NamedTuple):
         return self._replace(first=(*key[:-1], key[-1] + ("\0" if isinstance(key[-1], str) else b"\0")))
 
     def keys(self, db: sqlite3.Connection, limit: int) -> list[Key]:
-        """The first keys that have a row or a seal."""
-        sealed = checksummed_tables(db)
+        """The first keys that have a row or a checksum."""
+        checksummed = checksummed_tables(db)
         types = [*map(type, self.first)]
         keys = set[Key]()
         with any_text(db):
-            for table in (*self.tables, *(f"{table}_seals" for table in self.tables if table in sealed)):
+            for table in (*self.tables, *(f"{table}_seals" for table in self.tables if table in checksummed)):
                 query = f"SELECT DISTINCT {self.columns} FROM {table} WHERE {self.limited(limit)}"
                 try:
                     keys.update(key for key in db.execute(query, self.values) if [*map(type, key)] == types)
                 except sqlite3.Error as error:  # a malformed row: the other table of the pair has the keys
-                    if not is_damage(error) or table.removesuffix("_seals") not in sealed:
+                    if not is_damage(error) or table.removesuffix("_seals") not in checksummed:
                         raise
         return sorted(key for key in keys if self.first <= key <= self.last)[:limit]

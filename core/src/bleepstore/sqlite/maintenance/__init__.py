@@ -1,1 +1,1 @@
-"""Measures, completes and mends the database of a store."""
+"""Measures, completes and repairs the database of a store."""

@@ -38,8 +38,8 @@ def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
     )
 
 
-def seal_measures(reader: Reader) -> Sequence[Measure]:
-    """The part of the rows that have seals."""
+def checksum_measures(reader: Reader) -> Sequence[Measure]:
+    """The part of the rows that have checksums."""
     progress = 0.0
     with suppress(MetadataUnavailable):  # an older backup lacks the table
         if (trusted := reader.few_rows(TRUSTED, ())) == [(len(CHECKSUMMED),)]:

@@ -50,17 +50,17 @@ class InlineMending:
             if await self._is_original(name, data):
                 batch[name], size = data, size + len(data) + len(name)
             if size >= BATCH_BYTES:
-                await self._mend(batch)
+                await self._repair(batch)
                 batch = {}
                 size = 0
         if batch:
-            await self._mend(batch)
+            await self._repair(batch)
 
     async def _is_original(self, name: str, data: bytes) -> bool:
         """Whether the data matches the store's bytes or its checksum. Only one of the two may be damaged."""
         return all(crc == crc32(data) or own == data for crc, own in await self._scan.rows(_ROW, (name,)))
 
-    async def _mend(self, blobs: dict[str, bytes]) -> None:
+    async def _repair(self, blobs: dict[str, bytes]) -> None:
         await self._services.metadata.apply(MendInline(**self._services.stamp(), blobs=blobs))
         self.lacking -= blobs.keys()
         self.mended |= blobs.keys()
