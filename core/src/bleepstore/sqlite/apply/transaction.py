@@ -15,6 +15,7 @@ not match its stored checksum raises DamagedRow, and the caller rolls the transa
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from typing import NamedTuple, Protocol
 
@@ -29,13 +30,14 @@ from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.replication_rules import Rules, read_rules
 from bleepstore.metadata.restore_records import HAS_RESTORES
+from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, WATCHED
-from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
 from bleepstore.sqlite.checksums.row_checksums import begin_checksums, check, checked_rows
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
+from bleepstore.sqlite.rows import load_attributes
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""
@@ -48,6 +50,8 @@ _CURRENT = f"""SELECT seal({CHECKSUMMED["current"].columns})
     WHERE bucket_id = ?1 AND key = ?2 LIMIT 1"""
 """Selects whether the row matches its checksum (``seal`` in SQL), and then the fields of ``CurrentRow``. If
 only the checksum exists, these fields are NULL."""
+_CURRENT_ATTRIBUTES = "SELECT attributes FROM current WHERE bucket_id = ? AND key = ? AND version IS ?"
+_OLDER_ATTRIBUTES = "SELECT attributes FROM history WHERE bucket_id = ? AND key = ? AND version IS ? LIMIT 1"
 
 
 class Facts(NamedTuple):
@@ -314,6 +318,7 @@ class Transaction:
         origin, _, client = (request or "").partition(CLIENT_SEPARATOR)
         headers = None
         if client and not name.startswith("s3:ObjectRemoved:"):
+            # Store them now, because the version may be gone when the event is delivered.
             headers = event_headers(self.connection, write.bucket, write.key, version)
         self.connection.execute(
             "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class, "
@@ -350,3 +355,21 @@ class Transaction:
         self.connection.execute(
             "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), data)
         )
+
+
+def event_headers(db: sqlite3.Connection, bucket: int, key: str, version: str | None) -> str | None:
+    """The :attr:`bleepstore.events.Event.headers` as a JSON object, with nothing about encryption."""
+    stored_id = None if version == NULL_VERSION else version
+    place = (bucket, key.encode(), stored_id)
+    row = db.execute(_CURRENT_ATTRIBUTES, place).fetchone()
+    if row is None:
+        row = db.execute(_OLDER_ATTRIBUTES, place).fetchone()
+    if row is None:
+        return None
+
+    attributes = load_attributes(row[0])
+    headers = {f"x-amz-meta-{name}": value for name, value in attributes.metadata.items()}
+    headers.update(attributes.headers)
+    if attributes.storage_class != "STANDARD":
+        headers["x-amz-storage-class"] = attributes.storage_class
+    return json.dumps(headers, sort_keys=True)
