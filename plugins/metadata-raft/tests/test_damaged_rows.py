@@ -1,4 +1,4 @@
-"""A node whose row differs from its seal copies the database of another node."""
+"""A node whose row differs from its checksum copies the database of another node."""
 
 import asyncio
 import sqlite3
@@ -79,19 +79,19 @@ def problems(store: Store) -> Any:
     return Problems(store.engine._path.parent).recorded(DAMAGED_METADATA)
 
 
-def is_sealed(store: Store) -> bool:
+def has_valid_checksums(store: Store) -> bool:
     with closing(connect(store.engine._path, read_only=True)) as db:
         db.execute("BEGIN")
         return checksummed_tables(db) == [*CHECKSUMMED] and not find_damage(db)
 
 
-async def check_mended(one: Store, two: Store, bucket: Any) -> None:
+async def check_repaired(one: Store, two: Store, bucket: Any) -> None:
     await async_wait_for(lambda: two.engine.copies and not problems(two))
     await one.put(bucket, "later")
     await async_wait_for(lambda: two.engine._writer.seq == one.engine._writer.seq)
     for table in CHECKSUMMED:
         assert rows(two, f"SELECT * FROM {table}") == rows(one, f"SELECT * FROM {table}")
-    assert is_sealed(two)
+    assert has_valid_checksums(two)
     assert not two.engine._writer.has_failed
 
 
@@ -110,7 +110,7 @@ async def test_entry_that_meets_damage_makes_no_garbage(pair: Any, statement: st
     one, two, bucket = pair
     damage(two, statement)
     await one.delete(bucket, "k")
-    await check_mended(one, two, bucket)
+    await check_repaired(one, two, bucket)
     assert rows(two, "SELECT * FROM garbage") == []
 
 
@@ -125,7 +125,7 @@ async def test_damaged_garbage_record_does_not_make_nodes_differ(pair: Any, chan
         if store is two:
             damage(two, f"UPDATE garbage SET {change}")
     await async_wait_for(lambda: not rows(one, "SELECT * FROM garbage"))
-    await check_mended(one, two, bucket)
+    await check_repaired(one, two, bucket)
 
 
 @pytest.mark.parametrize("error", [DamagedRow("current"), ValueError("not JSON")])
@@ -142,7 +142,7 @@ async def test_command_that_fails_in_the_middle_of_a_query_gets_a_copy(pair: Any
     damage(two, "UPDATE current SET size = size + 1")
     state.apply = fail
     await one.delete(bucket, "k")
-    await check_mended(one, two, bucket)
+    await check_repaired(one, two, bucket)
 
 
 async def test_copy_ends_hidden_damage(pair: Any) -> None:
@@ -151,7 +151,7 @@ async def test_copy_ends_hidden_damage(pair: Any) -> None:
     recorded.record(damaged_metadata("planted"))
     record_hidden_damage(two.engine._path)
     assert len(recorded.recorded()) == 2
-    await check_mended(one, two, bucket)
+    await check_repaired(one, two, bucket)
     assert not recorded.recorded()
 
 
@@ -167,7 +167,7 @@ async def test_damaged_node_gives_no_copy_and_both_report_it(pair: Any) -> None:
     damage(one, "UPDATE current SET size = size - 1")
     # This node replaces its database too, and gives up the writes that are under way then.
     await async_wait_for(lambda: not problems(one))
-    await check_mended(one, two, bucket)
+    await check_repaired(one, two, bucket)
 
 
 async def test_cache_from_before_a_copy_is_not_used_after_the_next_entry(pair: Any) -> None:
@@ -181,7 +181,7 @@ async def test_cache_from_before_a_copy_is_not_used_after_the_next_entry(pair: A
     assert "policy" in (await two.engine.bucket("bucket")).documents
 
 
-async def test_full_disk_refuses_seals_and_waits_for_the_connection(pair: Any, monkeypatch: Any) -> None:
+async def test_full_disk_refuses_checksums_and_waits_for_the_connection(pair: Any, monkeypatch: Any) -> None:
     _, two, bucket = pair
     writer = two.engine._writer
     monkeypatch.setattr(DiskReserve, "keep", lambda reserve: False)
@@ -197,16 +197,16 @@ async def test_full_disk_refuses_seals_and_waits_for_the_connection(pair: Any, m
     assert await two.delete(bucket, "k")
 
 
-async def test_new_log_and_leaving_keep_the_seals(pair: Any) -> None:
+async def test_new_log_and_leaving_keep_the_checksums(pair: Any) -> None:
     one, two, _ = pair
     await two.close()
     writer = one.engine._writer
     generation = Generation(number=1, first=writer.replica.index + 1, seq=writer.seq)
     async with writer.follower.paused():
         await writer.follower.change(writer.replica.begin_generation, generation)
-        assert is_sealed(one)
+        assert has_valid_checksums(one)
         await writer._log.renew(generation)
     writer.refusal = "stop at once"
     leave(two.engine._path)
-    assert is_sealed(two)
+    assert has_valid_checksums(two)
     assert rows(two, "SELECT applied_index FROM state") == [(0,)]  # else commands would skip no damaged row

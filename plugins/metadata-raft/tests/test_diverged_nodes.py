@@ -15,7 +15,7 @@ from bleepstore.sqlite.copying import copy_database
 from bleepstore_metadata_raft import clock_check
 from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.log_problems import stop_problems
+from bleepstore_metadata_raft.node_problems import stop_problems
 from bleepstore_metadata_raft.replica import Replica
 
 from tests.support.cluster.memory_nodes import nodes

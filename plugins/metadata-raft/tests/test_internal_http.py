@@ -129,7 +129,7 @@ async def scripted(reply: Callable[[Signature], bytes]) -> AsyncIterator[Member]
 def hmac_reply(signature: Signature, offer: str | None = None) -> bytes:
     """The answer ``1``. Without an offer, release 0.6 sends it for any query."""
     frames = signature.reply_body(Algorithm.HMAC)
-    body = b"".join(next(frames.seal(b"1"))) + frames.end()
+    body = b"".join(next(frames.sign(b"1"))) + frames.end()
     head = f"HTTP/1.1 200 OK\r\nx-bleepstore-signature: {signature.of_reply(200)}\r\nconnection: close\r\n"
     if offer is not None:
         head += f"{OFFER}: {offer}\r\n"

@@ -127,7 +127,7 @@ async def test_entries_that_were_read_before_the_check_are_read_again(check: Log
     log.follow = follow
     replica, listener = SimpleNamespace(joined=True, index=3), SimpleNamespace(decode=decode)
     connection = SimpleNamespace(execute=lambda query: SimpleNamespace(fetchone=lambda: (0, "main", "")))
-    follower = Follower(connection, log, replica, check, listener, fetch=None, make_room=None)
+    follower = Follower(connection, log, replica, check, listener, fetch=None, free_disk_space=None)
     follower.start()
     assert await decoded.get() == b"of the checked leader"
     await follower.stop()

@@ -120,7 +120,7 @@ async def test_log_copy_counts_while_its_node_is_in_service_and_was_current(memo
 
 @pytest.mark.full
 @pytest.mark.system
-def test_cluster_status_shows_problems_of_all_nodes_until_they_are_mended(tmp_path: Path) -> None:
+def test_cluster_status_shows_problems_of_all_nodes_until_they_are_fixed(tmp_path: Path) -> None:
     with running(tmp_path, None) as nodes:
         first, second, third = nodes
         wait_until_green(first)

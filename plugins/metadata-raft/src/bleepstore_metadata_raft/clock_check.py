@@ -24,12 +24,12 @@ log = logging.getLogger("bleepstore.cluster")
 
 
 def wall_clock() -> int:
-    """Milliseconds since 1970."""
+    """The time in milliseconds since 1970."""
     return time.time_ns() // 1_000_000
 
 
 def clock() -> int:
-    """Milliseconds of a monotonic clock that also counts while the machine sleeps."""
+    """The time in milliseconds, by a monotonic clock that also counts while the machine sleeps."""
     return time.clock_gettime_ns(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)) // 1_000_000
 
 

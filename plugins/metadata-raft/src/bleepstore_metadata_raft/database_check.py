@@ -32,7 +32,7 @@ async def check_database(database: Path) -> None:
 
 
 async def check_tables(database: Path, tables: Collection[str]) -> None:
-    """Compare only the rows of these tables with their seals. Raises sqlite3.Error."""
+    """Compare only the rows of these tables with their checksums. Raises sqlite3.Error."""
     with contextlib.closing(connect(database, read_only=True)) as connection:
         if findings := await find_damaged_rows_in_steps(connection, tables):
             raise DamageFound(findings[0])

@@ -187,7 +187,7 @@ class RaftEngine(SqliteEngine):
 
     @property
     def has_lease(self) -> bool:  # type: ignore[override]  # only the log changes it
-        """It reads the clock, because a process that was suspended has not noticed the end of its lease."""
+        # Read the clock, because a process that was suspended has not noticed the end of its lease.
         return clock() < self._horizon.lease_end
 
     @property
@@ -286,7 +286,7 @@ class RaftEngine(SqliteEngine):
         self._silent = {address: self._silent.get(address, monotonic()) for address in out_addresses}
 
     async def check(self) -> None:
-        """Raises MetadataUnavailable if clients should use another node."""
+        """Check that this node is ready. Raises MetadataUnavailable if clients should use another node."""
         if isinstance(self._writer, LogWriter) and self._writer.halt and not self._writer.has_failed:
             raise MetadataUnavailable(self._writer.halt)
         if self._horizon.writer_failed:
@@ -572,7 +572,7 @@ class RaftEngine(SqliteEngine):
         return alive
 
     async def ask_nodes_to_unwrap(self, key: DataKey) -> Sequence[KeyAnswer]:
-        """Asks all members. This node is left out if only a command runs on it."""
+        """Ask all members. This node is left out if only a command runs on it."""
         members = [one for one in self.membership.members if self.attached or one.id != self.membership.me.id]
         return await ask_to_unwrap(self.client, members, key)
 

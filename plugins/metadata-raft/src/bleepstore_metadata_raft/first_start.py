@@ -83,7 +83,7 @@ class FirstStart:
         discovery: Discovery,
         start_check: StartCheck,
     ) -> None:
-        """``data``: see ``StoredNode.data``."""
+        """Prepare the first start of this node. ``data``: see ``StoredNode.data``."""
         self._cluster = cluster
         self._client = client
         self._discovery = discovery

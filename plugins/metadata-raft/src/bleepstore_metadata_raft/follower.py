@@ -82,9 +82,9 @@ class Follower:
         listener: Listener,
         *,
         fetch: FetchCopy,
-        make_room: Callable[[], Awaitable[None]],
+        free_disk_space: Callable[[], Awaitable[None]],
     ) -> None:
-        """``make_room``: frees space on a full disk."""
+        """``free_disk_space``: frees space on a full disk."""
         self._connection = connection
         self._path = Path(connection.execute("PRAGMA database_list").fetchone()[2])
         self._log = replicated
@@ -92,7 +92,7 @@ class Follower:
         self._check = check
         self._listener = listener
         self._fetch = fetch
-        self._make_room = make_room
+        self._free_disk_space = free_disk_space
         self._copy_check_at = math.inf if replica.joined else 0.0
         """Time at which a new node checks next whether a copy is faster than the rest of the log."""
         self._applying = asyncio.Lock()
@@ -233,7 +233,7 @@ class Follower:
                         log.warning("this node cannot apply the cluster's log now, trying again: %s", error)
                     logged = True
                     if code == sqlite3.SQLITE_FULL:
-                        await self._make_room()
+                        await self._free_disk_space()
             await asyncio.sleep(FULL_DISK_DELAY)
 
     async def spends(self, command: Command) -> bool:

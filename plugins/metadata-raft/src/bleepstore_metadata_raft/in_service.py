@@ -65,7 +65,7 @@ class Service:
     def __init__(
         self, me: str, address: str, roster: Roster, now: int, *, disk: str = "", run: str = ""
     ) -> None:
-        """``run``: id of this run of the node."""
+        """Track the service of the node ``me``. ``run``: id of this run of the node."""
         self.me = me
         self.address = address
         self.disk = disk
@@ -238,13 +238,16 @@ class Service:
         return 2 * serving < len(self.roster.members)
 
     def _removed(self) -> None:
-        """The log has removed a node with this id. Raises Removed if it was this node."""
+        """Handle the removal of a node with this node's id. Raises Removed if it was this node."""
         if self._was_member:
             self.is_removed = True
             raise Removed(REMOVED)
 
     def _check_for_copied_disk(self, run: str) -> None:
-        """Raises IdTaken if an earlier run is alive: then this disk is a copy, which lacks later writes."""
+        """Check that no other server runs as this node.
+
+        Raises IdTaken if an earlier run is alive: then this disk is a copy, which lacks later writes.
+        """
         if not self.read_back:
             self.earlier_runs.add(run)
         elif run in self.earlier_runs:

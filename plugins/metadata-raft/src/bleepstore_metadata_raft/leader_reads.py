@@ -48,7 +48,10 @@ async def read_from_leader(client: Client, stream: str, indexes: range, seconds:
 
 
 async def _get_all(client: Client, stream: str, indexes: range, seconds: float) -> list[bytes]:
-    """Only an error for the first entry is raised, so a reader advances even if a whole batch is too slow."""
+    """Read entries concurrently, and return those before the first failure.
+
+    Only an error for the first entry is raised, so a reader advances even if a whole batch is too slow.
+    """
     requests = (_get(client, stream, index, seconds) for index in indexes)
     entries: list[bytes] = []
     for answer in await asyncio.gather(*requests, return_exceptions=True):
@@ -64,7 +67,10 @@ async def _get_all(client: Client, stream: str, indexes: range, seconds: float) 
 
 
 async def _get(client: Client, stream: str, index: int, seconds: float) -> bytes:
-    """Unlike ``get_msg`` of the client, this does not parse the headers, which takes most of its time."""
+    """Read one entry.
+
+    Unlike ``get_msg`` of the client, this does not parse the headers, which takes most of its time.
+    """
     reply = await client.request(f"$JS.API.STREAM.MSG.GET.{stream}", b'{"seq":%d}' % index, seconds)
     answer = json.loads(reply.data)
     if "error" in answer:

@@ -33,10 +33,12 @@ class LevelAgreement:
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
-        self._wanted, self._wanted_until = 0, 0
+        self._wanted = 0
         """The level that a command of this node needs."""
-        self._requested, self._requested_until = 0, 0
+        self._wanted_until = 0
+        self._requested = 0
         """The level that any node wants."""
+        self._requested_until = 0
 
     def want(self, level: int) -> int:
         """Ask the members for a level. Returns the time until which they can answer."""
@@ -59,7 +61,8 @@ class LevelAgreement:
     def process_note(self, note: Mapping[str, Any]) -> None:
         """Process the note of an entry that was applied."""
         if "wants" in note:
-            self._requested, self._requested_until = note["wants"], clock() + TIMEOUT
+            self._requested = note["wants"]
+            self._requested_until = clock() + TIMEOUT
 
     def heartbeat_values(self) -> dict[str, int]:
         """Values for the next heartbeat.

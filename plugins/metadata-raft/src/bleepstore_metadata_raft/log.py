@@ -147,7 +147,7 @@ class Log(ABC):
 
     @abstractmethod
     async def status(self) -> LogStatus:
-        """Raises LogUnavailable."""
+        """The present state of the log. Raises LogUnavailable."""
 
 
 class LogTruncated(Exception):

@@ -52,7 +52,10 @@ class LogCheck:
     """The check of one node."""
 
     def __init__(self, log: Log, replica: Replica, passed: Callable[[], None]) -> None:
-        """``passed``: called when this node has passed, and had not before."""
+        """Check ``log`` against ``replica``.
+
+        ``passed``: called when this node has passed, and had not before.
+        """
         self._log = log
         self._replica = replica
         self._report_pass = passed
@@ -81,7 +84,10 @@ class LogCheck:
 
     @property
     def may_apply(self) -> bool:
-        """A result expires during an election, because the new leader may have another history."""
+        """Whether this node may apply entries now.
+
+        A result expires during an election, because the new leader may have another history.
+        """
         is_recent = clock() < max(self._passed_until, self._confirmed_until)
         return self.has_passed and is_recent and not self.has_seen_loss
 
@@ -134,7 +140,7 @@ class LogCheck:
             await is_set_within(self._wanted, IDLE_INTERVAL)
 
     async def _check(self) -> None:
-        """Raises LogUnavailable."""
+        """Compare the leader's log with the last entry that this node has applied. Raises LogUnavailable."""
         # All of this is read before the status, which therefore includes these entries if none are lost.
         now = clock()
         connection = self._log.connections

@@ -70,12 +70,12 @@ class Entry:
         return _PACKED + _pack((self.writer, self.number, commands, encode(self.note)))
 
     def logged(self, data: bytes) -> Entry:
-        """This entry as :meth:`decode` returns it."""
+        """Return this entry as :meth:`decode` would, with the digest of ``data``."""
         return replace(self, digest=sha256(data).digest())
 
     @classmethod
     def decode(cls, data: bytes) -> Entry:
-        """Raises Undecodable, for example for an entry of a newer release."""
+        """Decode an entry. Raises Undecodable, for example for an entry of a newer release."""
         try:
             if data[:1] == _PACKED:
                 writer, number, packed, note = _unpack(memoryview(data)[1:])

@@ -42,7 +42,7 @@ class HoldLimit:
     """Decides which holds this node respects."""
 
     def __init__(self, holds: Holds, replicated: Log, client: Client, database: Path, size: int) -> None:
-        """``size``: bytes of the log that are always kept."""
+        """Limit the holds on a log. ``size``: bytes of the log that are always kept."""
         self._holds = holds
         self._log = replicated
         self._client = client

@@ -89,7 +89,7 @@ class Holds:
         return {node: sender.report for node, sender in self._senders.items()}
 
     def wanted(self) -> dict[str, int]:
-        """For each node that makes progress towards service, the index after which it needs the log."""
+        """The index after which each node needs the log, if it makes progress towards service."""
         indexes = {}
         for node, report in self.reports().items():
             if report.copy_index is not None:

@@ -64,7 +64,10 @@ class LogPosition:
 
 
 async def ask_position(client: Client, member: Member) -> LogPosition:
-    """Raises StorageFault, also for a node of an earlier release."""
+    """Ask a member for its position in the log.
+
+    Raises StorageFault, also for a node of an earlier release.
+    """
     answer = await ask_status(client, member, "/log")
     return LogPosition(**{field.name: answer[field.name] for field in fields(LogPosition)})
 
@@ -81,7 +84,10 @@ class LogRecovery:
         others: Callable[[], Awaitable[Iterable[str]]],
         halted: Callable[[bool], None],
     ) -> None:
-        """``others``: addresses of the other nodes. ``halted``: called when the node stops or continues."""
+        """Prepare the recovery of this node.
+
+        ``others``: addresses of the other nodes. ``halted``: called when the node stops or continues.
+        """
         self._writer = writer
         self._log = replicated
         self._client = client
@@ -214,7 +220,7 @@ class LogRecovery:
             await self._renew_log()
 
     async def _renew_log(self) -> None:
-        """Raises Unavailable."""
+        """Discard this node's log if the database belongs to another generation. Raises Unavailable."""
         generation = self._writer.replica.generation
         if generation == self._log.generation:
             return

@@ -45,7 +45,10 @@ def quorum_problem(quorum: Quorum, members: int) -> Problem:
 
 
 class LogRescue:
-    """Only the process with the writer role may use this class."""
+    """Reports and rescues a lost quorum of the NATS servers.
+
+    Only the process with the writer role may use this class.
+    """
 
     def __init__(self, services: Services) -> None:
         assert isinstance(services.metadata, RaftEngine)
@@ -61,11 +64,11 @@ class LogRescue:
         return [f"{id}-{member.disk}" for id, member in members.items()]
 
     async def _quorum(self) -> Quorum:
-        """Raises LogUnavailable."""
+        """The state of the quorum. Raises LogUnavailable."""
         return Quorum(has_leader=True) if self._group is None else await self._group.quorum(self._members)
 
     async def problem(self) -> Problem | None:
-        """Raises LogUnavailable."""
+        """A problem if the quorum is lost. Raises LogUnavailable."""
         quorum = await self._quorum()
         return quorum_problem(quorum, len(self._members)) if quorum.is_lost else None
 

@@ -54,7 +54,7 @@ def role_path(database: Path) -> Path:
 
 
 def record_role(database: Path, role: LogRole) -> None:
-    """Raises OSError."""
+    """Store the role next to the database, if it has changed. Raises OSError."""
     if _recorded_role(database) is not role:  # a member must start on a full disk
         write_file(role_path(database), f"{role}\n".encode())
 

@@ -61,7 +61,10 @@ def _copy(database: Path, target: Path) -> None:
 
 
 async def _copy_if_intact(database: Path, target: Path) -> None:
-    """Raises Unavailable if the disk is full or the database is damaged. Damage is recorded."""
+    """Copy the database, and check the copy.
+
+    Raises Unavailable if the disk is full or the database is damaged. Damage is recorded.
+    """
     try:
         await asyncio.to_thread(_copy, database, target)
         await check_database(target)  # release 0.5 would not compare the rows

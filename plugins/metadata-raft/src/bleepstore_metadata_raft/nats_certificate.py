@@ -36,7 +36,7 @@ class NodeCertificate:
     """The file ``cluster.tls.certificate``: first the certificate of this node, then those that it trusts."""
 
     def __init__(self, cluster: ClusterSettings, file: Path, key: Path) -> None:
-        """Raises ConfigError."""
+        """Read the certificates in ``file``. Raises ConfigError."""
         self._file = file
         self._key = key
         self._node = NodeHosts(cluster)
@@ -47,7 +47,7 @@ class NodeCertificate:
             raise ConfigError(f"cluster.tls.certificate: {file}: cannot be read: {error}") from error
 
     def check(self) -> None:
-        """Raises ConfigError if the NATS servers would not accept each other."""
+        """Check that the NATS servers would accept each other. Raises ConfigError."""
         if fault := _fault_of(self._own, "it") or self._issuer_fault():
             raise self._refusal(fault)
         self.own_host()

@@ -24,8 +24,10 @@ from bleepstore_metadata_raft.nats_tls import NatsTls
 
 CONNECT_TIMEOUT = 1.0
 """Seconds in which a server must accept a connection."""
-PING_INTERVAL, PING_TIMEOUT = 0.5, 2.0
-"""Seconds between two pings, and seconds in which a server must answer a ping."""
+PING_INTERVAL = 0.5
+"""Seconds between two pings."""
+PING_TIMEOUT = 2.0
+"""Seconds in which a server must answer a ping."""
 LOOK_INTERVAL = 1.0
 """Seconds between two searches for a better server."""
 UNANSWERED = 2.5
@@ -58,7 +60,9 @@ class NatsConnection:
         receive: Callable[[Msg], None],
         server_names: Collection[str] = (),
     ) -> None:
-        """``servers``: ``host:port``, the node's own first. ``stream``: the log; a server is usable if it
+        """Prepare a connection to one of several servers.
+
+        ``servers``: ``host:port``, the node's own first. ``stream``: the log; a server is usable if it
         answers requests for this stream. ``receive`` gets the messages that others publish on ``subjects``.
         ``server_names``: if it is not empty, servers with other names are not used.
         """

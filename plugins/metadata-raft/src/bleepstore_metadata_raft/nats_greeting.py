@@ -54,7 +54,10 @@ class VerifiableRoutes:
         return sorted({name for route, name in self._unresolved.items() if route in self._known})
 
     async def translate(self, routes: Iterable[str]) -> frozenset[str]:
-        """Routes are ``host:port``. One whose server has never answered stays as it is."""
+        """Give each route a host that the certificate of its server covers.
+
+        Routes are ``host:port``. One whose server has never answered stays as it is.
+        """
         routes = set(routes)
         self._known = {route: known for route, known in self._known.items() if route in routes}
         return frozenset(await asyncio.gather(*map(self._translate, routes)))
@@ -87,7 +90,7 @@ class TlsWatch:
     """Finds the servers that differ from this node in ``cluster.tls.log``. They seem to be down."""
 
     def __init__(self, servers: Sequence[str], tls: NatsTls | None) -> None:
-        """``servers``: ``host:port`` for clients."""
+        """Watch ``servers``, each given as the ``host:port`` for its clients."""
         self.servers = servers
         self._tls = tls
         self.differing: Sequence[str] = ()
@@ -117,7 +120,7 @@ class TlsWatch:
 
 
 def with_host(address: str, host: str) -> str:
-    """``host:port`` with another host."""
+    """Replace the host in ``host:port``."""
     port = address.rpartition(":")[2]
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 

@@ -82,7 +82,9 @@ class NatsLog(Log):
         server_names: Collection[str] = (),
         generation: Generation = Log.generation,
     ) -> None:
-        """``servers``: ``host:port``, the node's own first. ``copies``: initial number of copies of the log.
+        """Prepare the log, without connecting to it.
+
+        ``servers``: ``host:port``, the node's own first. ``copies``: initial number of copies of the log.
 
         ``server``: the NATS server of this node, which runs from :meth:`start` to :meth:`stop`.
         ``server_names``: see :class:`NatsConnection`.
@@ -156,7 +158,9 @@ class NatsLog(Log):
         """Restart the server with an empty directory. The first follower creates the stream."""
         async with self._switching:
             await self.stop()
-            self.generation, self._last, self._sent = generation, 0, SentEntries()
+            self.generation = generation
+            self._last = 0
+            self._sent = SentEntries()
             self._connection.user = user_of(generation.number)
             if self._server is not None:
                 self._server.generation = generation.number
@@ -200,7 +204,7 @@ class NatsLog(Log):
             await self._server.stop()
 
     def _jetstream(self, timeout: float | None = None) -> JetStreamContext:
-        """Raises LogUnavailable if there is no connection."""
+        """The JetStream API of the present connection. Raises LogUnavailable if there is no connection."""
         return self._connection.client.jetstream(timeout=timeout or TIMEOUT)
 
     async def propose(self, name: str, entry: bytes) -> None:
@@ -402,7 +406,10 @@ class NatsLog(Log):
         return True
 
     async def _read_overdue(self, first: int) -> Sequence[tuple[int, bytes]]:
-        """Raises LogTruncated if the leader should have the first entry, and cannot read it."""
+        """Read entries from the leader that should have arrived by now.
+
+        Raises LogTruncated if the leader should have the first entry, and cannot read it.
+        """
         status = await self.status()
         if not status.leader or status.last < first:
             return ()

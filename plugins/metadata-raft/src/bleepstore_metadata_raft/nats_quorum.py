@@ -1,4 +1,4 @@
-"""Finds and mends a group of NATS servers that can never elect a common leader again.
+"""Finds and repairs a group of NATS servers that can never elect a common leader again.
 
 All servers form the *meta group*, whose leader decides which of them keep the log
 (https://docs.nats.io/learn/topologies/jetstream-in-a-cluster). The log has its own leader, and works without
@@ -47,7 +47,10 @@ class Quorum:
 
 
 def judge(views: Mapping[str, Mapping[str, Any]], members: Collection[str]) -> Quorum:
-    """``views``: ``meta_cluster`` of the answering servers, by name. ``members``: see ``Identity.full``."""
+    """Decide whether the servers can still elect a leader.
+
+    ``views``: ``meta_cluster`` of the answering servers, by name. ``members``: see ``Identity.full``.
+    """
     known = {name: {one["peer"] for one in view.get("replicas", ())} for name, view in views.items()}
     voters = sorted(name for name, peers in known.items() if peers - {peer_id(name)})
     peers = set(map(peer_id, voters)).union(*(known[name] for name in voters))
@@ -69,7 +72,7 @@ class MetaGroup:
     """The meta group, as one server reaches it. All methods raise LogUnavailable."""
 
     def __init__(self, server: str, password: str, tls: NatsTls | None) -> None:
-        """``server``: ``host:port``."""
+        """Reach the group through ``server``, given as ``host:port``."""
         self._server = server
         self._password = password
         self._tls = tls

@@ -25,8 +25,10 @@ from bleepstore_metadata_raft.nats_tls import NatsTls
 STOP_TIMEOUT = 5.0
 """Seconds in which the server must stop. It transfers leadership first."""
 RESTART_DELAY = 1.0
-SHORT_RUN, SHORT_RUNS = 20.0, 3
-"""A server fails at each start if it has ended with an error within these seconds, this often in a row."""
+SHORT_RUN = 20.0
+"""A run of the server is short if it ends with an error within these seconds."""
+SHORT_RUNS = 3
+"""After this many short runs in a row, the server counts as failing at each start."""
 LAST_ERROR = re.compile(rb"^(?:\[\d+\] [\d/]+ [\d:.]+ \[(?:FTL|ERR)\] |panic: )(.{1,200})", re.MULTILINE)
 OUTPUT_INTERVAL = 1.0
 """Seconds between two checks of its output."""
@@ -36,17 +38,23 @@ DISK_FAULT = re.compile(
     rb"no space left on device|disk quota exceeded|input/output error|read-only file system"
 )
 """After one of these errors, the server does not write the log until it is restarted."""
-FULL_BYTES, ROOM = 1024 * 1024, 64 * 1024 * 1024
-"""A disk is full below ``FULL_BYTES`` free bytes. The server is restarted once ``ROOM`` is free."""
+FULL_BYTES = 1024 * 1024
+"""A disk is full if it has fewer free bytes."""
+RESTART_BYTES = 64 * 1024 * 1024
+"""A server with a fault is restarted once more than this many bytes are free."""
 PAYLOAD = 8 * 1024 * 1024
 """Maximum size of an entry in bytes."""
-USER, SYSTEM_USER = "bleepstore", "system"
-"""The users of NATS: one for entries and messages, and one for the administration of the servers."""
+USER = "bleepstore"
+"""The NATS user for entries and messages."""
+SYSTEM_USER = "system"
+"""The NATS user for the administration of the servers."""
 PROCESSORS = {"GOMAXPROCS": "1"}
 """One processor is enough for one stream. With more, a fifth of the time is spent on waking threads."""
-PING_INTERVAL, PING_MAX = 1, 2
-"""Seconds between two pings of another server, and how many of them may stay unanswered. After that, requests
-to it fail at once, and are repeated until another server leads."""
+PING_INTERVAL = 1
+"""Seconds between two pings of another server."""
+PING_MAX = 2
+"""Number of pings that may stay unanswered. After that, requests to that server fail at once, and are
+repeated until another server leads."""
 ROUTES_INTERVAL = 2.0
 """Seconds between two checks of the addresses of other servers."""
 
@@ -109,7 +117,9 @@ class NatsServer:
         cluster: NatsCluster | None = None,
         generation: int = 0,
     ) -> None:
-        """``name``: see ``Identity.full``. Clients connect to ``port``, and other servers to the next port.
+        """Prepare the server, without starting it.
+
+        ``name``: see ``Identity.full``. Clients connect to ``port``, and other servers to the next port.
 
         Without ``cluster``, the server keeps the log alone. Raises MetadataFailed.
         """
@@ -282,7 +292,7 @@ class NatsServer:
                 self.fault = fault[0].decode()
             elif free < FULL_BYTES:  # there may have been no space for its error message
                 self.fault = self.fault or FULL[0]
-            if self.fault and free > ROOM:
+            if self.fault and free > RESTART_BYTES:
                 self._process.terminate()
 
     def _new_output(self) -> bytes:

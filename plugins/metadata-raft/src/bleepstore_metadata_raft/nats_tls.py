@@ -34,7 +34,7 @@ class NatsTls:
     """The certificate of a node, as its NATS server and its connections to all servers use it."""
 
     def __init__(self, cluster: ClusterSettings) -> None:
-        """Raises ConfigError."""
+        """Load the files of ``cluster.tls``. Raises ConfigError."""
         tls = cluster.tls
         if tls.certificate is None or tls.key is None:
             raise ConfigError(NO_FILES)
@@ -67,7 +67,7 @@ class NatsTls:
 
 
 def nats_tls(cluster: ClusterSettings) -> NatsTls | None:
-    """``None`` without ``cluster.tls.log``. Raises ConfigError."""
+    """The TLS setup for NATS, or ``None`` without ``cluster.tls.log``. Raises ConfigError."""
     return NatsTls(cluster) if cluster.tls.log else None
 
 

@@ -10,7 +10,10 @@ from bleepstore_metadata_raft.stored_node import stored_node
 
 
 def banner_lines(settings: Settings) -> list[str]:
-    """The banner is printed by a process that may have no engine, so this reads the node's files."""
+    """The lines about this node in the banner.
+
+    The banner is printed by a process that may have no engine, so this reads the node's files.
+    """
     cluster: ClusterSettings = settings.sections["cluster"]
     database = settings.sections["metadata.raft"].path
     node = stored_node(database)

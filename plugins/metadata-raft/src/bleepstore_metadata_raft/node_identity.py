@@ -56,12 +56,12 @@ def identity_path(database: Path) -> Path:
 
 
 def removal_path(database: Path) -> Path:
-    """This file exists if the node was removed from the cluster. While it exists, the node does not start."""
+    """The file that marks a node as removed from the cluster. While it exists, the node does not start."""
     return database.with_name(f"{database.name}-removed")
 
 
 def drain_path(database: Path) -> Path:
-    """While this file exists, the heartbeats of the node say that it is drained."""
+    """The file that marks a node as drained. While it exists, the heartbeats of the node say so."""
     return database.with_name(f"{database.name}-draining")
 
 

@@ -36,7 +36,10 @@ class NodeMessages:
     def __init__(
         self, log: Log, service: Service, clocks: ClockCheck, check: LogCheck, received: Callable[[int], None]
     ) -> None:
-        """``received`` is called with the time after each message of another node."""
+        """Exchange messages through ``log``.
+
+        ``received`` is called with the time after each message of another node.
+        """
         self._log = log
         self._service = service
         self._clocks = clocks

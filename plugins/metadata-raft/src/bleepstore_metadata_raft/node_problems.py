@@ -1,4 +1,4 @@
-"""The checks of a node's place in the cluster: its service, its contact with the others, and the log."""
+"""The problems of a node for ``bleepstore status``: its service, its contact with the others, and the log."""
 
 from __future__ import annotations
 
@@ -10,21 +10,35 @@ from time import monotonic
 
 from bleepstore.exchange import Services
 from bleepstore.problems import Problem
+from bleepstore.sqlite.integrity import is_damage
 
 from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.log import Log, LogUnavailable
-from bleepstore_metadata_raft.log_problems import server_problems, stop_problems
+from bleepstore_metadata_raft.log_recovery import CONTESTED, SET_ASIDE, LogRecovery
 from bleepstore_metadata_raft.log_rescue import LogRescue
 from bleepstore_metadata_raft.log_role import MIN_CLUSTERED, LogRole
 from bleepstore_metadata_raft.membership import Membership
+from bleepstore_metadata_raft.node_identity import IdTaken, Removed
 from bleepstore_metadata_raft.node_messages import NO_QUORUM
+from bleepstore_metadata_raft.replica import Diverged
 from bleepstore_metadata_raft.writer import LogWriter
 
 KEEPER_SILENCE = 30.0
 """Seconds for which a node in service may be behind the leader of the log. Under load it often is."""
-SAMPLES, SAMPLE_INTERVAL = 8, 0.25
-"""How often the leader is asked before a copy of the log counts as missing, and the seconds in between."""
+SAMPLES = 8
+"""How often the leader is asked before a copy of the log counts as missing."""
+SAMPLE_INTERVAL = 0.25
+"""Seconds between two of these questions."""
+STOPPED = "The node answers no requests"
+NEW_LOG_FOLDER = (
+    "If another program uses its ports, stop that program. Otherwise stop this node, delete the directory "
+    "metadata.db-log next to its database, and start it."
+)
+OTHER_FAILURE = (
+    "If other nodes have a newer release, upgrade this node. Otherwise check its disk, then stop it, move "
+    "metadata.db* out of its data directory, and start it."
+)
 
 
 async def service_problems(services: Services) -> Iterable[Problem]:
@@ -37,7 +51,7 @@ async def service_problems(services: Services) -> Iterable[Problem]:
         *_refusals(engine, writer),
         *_outage(engine, writer),
     ]
-    problems += server_problems(engine.log)
+    problems += _log_server_problems(engine.log)
     if not problems and writer.service.is_out:
         text = "The node is out of service, and its metadata may be old. It refuses writes while it lags."
         remedy = (
@@ -70,7 +84,7 @@ def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
 def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
     log = engine.log
     if log is not None and (log.unresolved_names or log.servers_with_other_tls):
-        return  # ``tls_problems`` has the cause, and the advice to start nodes would mislead
+        return  # ``internal_http.tls`` reports the cause, and the advice to start nodes would mislead
     if not engine.has_contact and writer.service.is_cut_off(clock()):
         yield Problem(
             kind="node-cut-off",
@@ -93,7 +107,10 @@ def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
 
 
 def _single_copy(engine: RaftEngine) -> Iterator[Problem]:
-    """The keeper reports this, because the command in the remedy gets the paths of the reporting node."""
+    """A problem if one node keeps the log, although there are enough nodes to replicate it.
+
+    The keeper reports this, because the command in the remedy gets the paths of the reporting node.
+    """
     members = engine.membership.members
     me = engine.membership.me.id
     if engine.log_role is LogRole.KEEPER and len(members) >= MIN_CLUSTERED:
@@ -130,7 +147,7 @@ class LogCopies:
         return ()
 
     async def check(self, log: Log, membership: Membership) -> Iterable[Problem]:
-        """Raises LogUnavailable."""
+        """A problem if too few nodes have a current copy of the log. Raises LogUnavailable."""
         if self._number != membership.number:
             self._number = membership.number
             self._seen = {}
@@ -156,3 +173,41 @@ class LogCopies:
             "problem has ended before you stop another node.",
         )
         return (problem,)
+
+
+def stop_problems(writer: LogWriter, recovery: LogRecovery) -> Iterator[Problem]:
+    """The reason why the node does not follow the log, if there is one."""
+    if writer.failure is not None:
+        yield _failure(writer.failure)
+    elif recovery.reason:
+        kind = "metadata-diverged" if recovery.reason == CONTESTED else "log-shortened"
+        yield _stop(kind, f"{STOPPED}: {recovery.reason}.", _sentence(recovery.remedy))
+    elif recovery.lacks_source and (need := writer.follower.need) and not is_damage(need):
+        text = f"The node needs the metadata of another node, and none is in service: {need}."
+        remedy = "Start all nodes. If none enters service, run `bleepstore cluster restart-log`."
+        yield Problem(kind="log-unreadable", severity="critical", text=text, remedy=remedy)
+
+
+def _log_server_problems(log: Log | None) -> Iterator[Problem]:
+    """A problem if the log server of the node ends after each start."""
+    if log is not None and log.crash:
+        text = f"The log server of this node ends after each start, and keeps no copy: {log.crash}."
+        yield Problem(kind="log-server-failing", severity="critical", text=text, remedy=NEW_LOG_FOLDER)
+
+
+def _failure(error: Exception) -> Problem:
+    if isinstance(error, Diverged):
+        text = f"{STOPPED}: its metadata differs from that of most other nodes."
+        return _stop("metadata-diverged", text, _sentence(SET_ASIDE))
+    if isinstance(error, Removed | IdTaken):
+        reason, _, remedy = str(error).partition("; ")
+        return _stop("node-stopped", f"{STOPPED}: {reason}.", _sentence(remedy))
+    return _stop("node-stopped", f"{STOPPED}, as it cannot apply the cluster's log: {error}.", OTHER_FAILURE)
+
+
+def _stop(kind: str, text: str, remedy: str) -> Problem:
+    return Problem(kind=kind, severity="critical", text=text, remedy=remedy, fails_requests=True)
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:]}."

@@ -24,9 +24,10 @@ from bleepstore_metadata_raft.membership import Member
 
 ANSWER_TIMEOUT = 9.0
 """Seconds in which a node must run its checks and answer."""
-START_WAIT, RETRY_DELAY = 5.0, 0.2
-"""Seconds for which a node in service is asked again, and between two attempts. A node that starts enters
-service before it listens for requests."""
+START_WAIT = 5.0
+"""Seconds for which a node in service is asked again. A starting node enters service before it listens."""
+RETRY_DELAY = 0.2
+"""Seconds between two of these attempts."""
 FILES_TIMEOUT = 3.0
 """Seconds. The probe of the Helm chart has 5."""
 

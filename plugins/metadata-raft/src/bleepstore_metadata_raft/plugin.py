@@ -151,7 +151,7 @@ class RaftPlugin:
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
-        """``bleepstore cluster ACTION``. Each action is a module in ``cli/``."""
+        """The command ``bleepstore cluster ACTION``. Each action is a module in ``cli/``."""
         actions = [
             CommandSpec(
                 name=name,

@@ -65,8 +65,10 @@ SELECT head.last, pg_total_relation_size('bleepstore_log') AS size,
        coalesce(host(inet_server_addr()), 'local') AS server
 FROM bleepstore_log AS head WHERE index = 0
 """
-NEWS, MESSAGES = "bleepstore_log", "bleepstore_messages"
-"""Channels for notifications of new entries, and for messages between nodes."""
+NEWS = "bleepstore_log"
+"""The channel for notifications of new entries."""
+MESSAGES = "bleepstore_messages"
+"""The channel for messages between nodes."""
 TIMEOUT = 2.0
 """Seconds in which PostgreSQL must answer."""
 SILENCE = 0.7
@@ -99,7 +101,10 @@ class PostgresLog(Log):
     """The log, as one node uses it."""
 
     def __init__(self, dsn: str) -> None:
-        """``dsn``: ``postgresql://user:password@host/database``. Among several hosts, it uses the primary."""
+        """Prepare the log, without connecting to it.
+
+        ``dsn``: ``postgresql://user:password@host/database``. Among several hosts, it uses the primary.
+        """
         self._dsn = dsn
         self._pool: Any = None
         self._listening: asyncio.Task[None] | None = None

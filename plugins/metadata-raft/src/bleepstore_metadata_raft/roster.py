@@ -108,8 +108,10 @@ class Roster:
         if kind == "out":
             return self._take_out(node, note["of"], note["seen"])
         member.beats = [index, *member.beats[: WITNESS_BEATS - 1]]
-        member.reading, member.removed = note.get("reading", 0), note.get("removed", 0)
-        member.durable, member.level = note.get("durable", 0), note.get("level", 1)
+        member.reading = note.get("reading", 0)
+        member.removed = note.get("removed", 0)
+        member.durable = note.get("durable", 0)
+        member.level = note.get("level", 1)
         self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
 
@@ -145,7 +147,7 @@ class Roster:
 
     @property
     def durable(self) -> int:
-        """No node in service or with a hold needs the log up to this index again."""
+        """The index up to which no node in service, and no node with a hold, needs the log again."""
         return min((self.members[name].durable for name in self.serving), default=0)
 
     @property

@@ -104,7 +104,7 @@ class ClusterSettings:
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Check ``weight``, ``heal_after`` and ``zone``. Raises ValueError."""
         if not 1 <= self.weight <= MAX_WEIGHT:
             hint = "; to empty a node, run `bleepstore cluster drain`" if self.weight == 0 else ""
             raise ValueError(f"weight: expected 1 to {MAX_WEIGHT}, found {self.weight}{hint}")

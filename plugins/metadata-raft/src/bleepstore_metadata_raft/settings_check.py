@@ -17,7 +17,7 @@ _ADDRESS = re.compile(r"(?:\[[^\s\[\]/@]+\]|[^\s\[\]/@,]*):[0-9]{1,9}")
 
 
 def check_cluster(settings: Settings) -> None:
-    """Raise ConfigError for the first mistake."""
+    """Check the settings of a node. Raises ConfigError for the first mistake."""
     cluster: ClusterSettings = settings.sections["cluster"]
     _check_bind_addr(cluster)
     for number, peer in enumerate(cluster.peers):
@@ -38,7 +38,10 @@ def check_cluster(settings: Settings) -> None:
 
 
 def peer_warnings(cluster: ClusterSettings) -> list[str]:
-    """Only a new node refuses these entries, because members of release 0.6 may have them."""
+    """A warning for each peer with a wildcard address.
+
+    Only a new node refuses these entries, because members of release 0.6 may have them.
+    """
     return [WILDCARD_PEER.format(peer=peer) for peer in cluster.peers if split_address(peer)[0] in ANY]
 
 

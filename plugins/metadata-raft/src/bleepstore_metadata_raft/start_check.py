@@ -36,8 +36,11 @@ class StartCheck:
         others: Callable[[], Awaitable[Iterable[str]]],
         refuses: Callable[[str], Awaitable[bool]],
     ) -> None:
-        """``others``: addresses of the other nodes that are known. ``refuses``: whether the NATS server of a
-        node refuses the password of this one; that server answers before the node does."""
+        """Prepare the check of a starting node.
+
+        ``others``: addresses of the other nodes that are known. ``refuses``: whether the NATS server of a
+        node refuses the password of this one; that server answers before the node does.
+        """
         self._client = client
         self._identity = identity
         self._others = others

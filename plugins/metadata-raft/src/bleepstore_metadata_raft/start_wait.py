@@ -8,8 +8,10 @@ from time import monotonic
 
 from bleepstore.backoff import Backoff
 
-MIN_DELAY, MAX_DELAY = 0.1, 1.0
-"""Seconds between two attempts."""
+MIN_DELAY = 0.1
+"""Minimum seconds between two attempts."""
+MAX_DELAY = 1.0
+"""Maximum seconds between two attempts."""
 REMINDER_INTERVAL = 60.0
 """Seconds after which an unchanged reason is logged again, as a warning."""
 
@@ -29,7 +31,8 @@ class StartWait:
         is_new = reason != self.reason
         if is_new or monotonic() > self._logged_at + REMINDER_INTERVAL:
             log.log(logging.INFO if is_new else logging.WARNING, "this node is waiting: %s", reason)
-            self.reason, self._logged_at = reason, monotonic()
+            self.reason = reason
+            self._logged_at = monotonic()
         if is_new:  # the other nodes are making progress
             self._backoff.reset()
 

@@ -14,10 +14,13 @@ from bleepstore_metadata_raft.start_wait import StartWait
 
 
 class WaitingServer:
-    """It must not run next to the members of a store: it would refuse their requests for a former node."""
+    """Answers other nodes while this node waits to start.
+
+    It must not run next to the members of a store: it would refuse their requests for a former node.
+    """
 
     def __init__(self, cluster: ClusterSettings, wait: StartWait, routes: Routes | None = None) -> None:
-        """``routes``: the requests that it answers, other than ``GET /status``."""
+        """Answer ``GET /status`` and the requests in ``routes``."""
         self._cluster = cluster
         self._wait = wait
         self._routes: Routes = {("GET", "/status"): self._status, **(routes or {})}
@@ -27,7 +30,7 @@ class WaitingServer:
         raise Unavailable(f"is waiting: {self._wait.reason or 'it has just started'}")
 
     async def start(self) -> None:
-        """Idempotent. Raises MetadataFailed."""
+        """Begin to listen. Idempotent. Raises MetadataFailed."""
         if self._listening is not None:
             return
         cluster = self._cluster
@@ -43,7 +46,7 @@ class WaitingServer:
             ) from error
 
     async def stop(self) -> None:
-        """Idempotent."""
+        """Stop listening. Idempotent."""
         listening, self._listening = self._listening, None
         if listening is not None:
             await listening.aclose()

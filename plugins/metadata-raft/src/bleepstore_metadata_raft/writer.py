@@ -56,16 +56,20 @@ NEXT_ENTRY_COMMANDS = 32
 commands, for its way through the log and its transaction on each node."""
 RETURN_DELAY = 0.006
 """Seconds for which the next entry waits for new commands of the clients that were just answered."""
-COMMANDS, BYTES = 128, 512 * 1024
-"""Maximum number of commands in an entry, and maximum size unless it has only one command."""
+COMMANDS = 128
+"""Maximum number of commands in an entry."""
+BYTES = 512 * 1024
+"""Maximum size of an entry, unless it has only one command."""
 RETRY_DELAY = 0.1
 """Seconds between two proposals of the same entry."""
 EMPTY_DELAY = 2.0
 """Seconds for which empty nodes wait when a cluster starts, so that a node with data defines the store."""
 TICK = 0.1
 """Seconds between two checks of the nodes in service."""
-START_TIMEOUT, STOP_TIMEOUT = 2.0, 5.0
-"""Seconds in which a starting node normally enters service, and in which a stopping node must finish."""
+START_TIMEOUT = 2.0
+"""Seconds in which a starting node normally enters service."""
+STOP_TIMEOUT = 5.0
+"""Seconds in which a stopping node must finish."""
 CONNECT_TIMEOUT = 10.0
 """Seconds in which a starting node must reach the log, whose server may also be starting."""
 CATCH_UP_TIMEOUT = 60.0
@@ -144,12 +148,12 @@ class LogWriter(CommandQueue):
         self._messages = NodeMessages(replicated, self.service, self.clocks, self.check, self._answer_applied)
         self.holds = self._messages.holds
 
-        async def make_room() -> None:
+        async def free_disk_space() -> None:
             reserve.give()
             await asyncio.to_thread(empty_log)
 
         self.follower = Follower(
-            connection, replicated, replica, self.check, self, fetch=fetch, make_room=make_room
+            connection, replicated, replica, self.check, self, fetch=fetch, free_disk_space=free_disk_space
         )
         self._entered_service = asyncio.Event()
         """Set when this node enters service for the first time, or can never enter it."""

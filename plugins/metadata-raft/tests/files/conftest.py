@@ -61,8 +61,8 @@ class Node:
         client = Client(self.membership, SECRET, client_context(self.tls))
         notes = CopyNotes(self.root.with_name(f"{self.id}-copies"))
         disk = disk or self.disk
-        room = FreeSpace(disk, self.root.parent, log_bytes=0)
-        return SpreadBackend(disk, client, notes, room, replicas=self.replicas, sync=self.sync)
+        free_space = FreeSpace(disk, self.root.parent, log_bytes=0)
+        return SpreadBackend(disk, client, notes, free_space, replicas=self.replicas, sync=self.sync)
 
     async def listen(self) -> None:
         port = await self._open.enter_async_context(self.server.listen(self.membership.me.address))

@@ -63,7 +63,7 @@ async def test_copy_whose_source_fails_in_the_middle_is_not_stored(cluster):
 
 async def test_copy_that_outgrows_the_free_space_is_not_acknowledged(cluster):
     copy = cluster["a"].files.copies.new(cluster["b"].membership.me, BLOB.name, None, None)
-    with full(cluster, "b", room=1_500_000):
+    with full(cluster, "b", space=1_500_000):
         await copy.write(bytes(2_000_000))
         assert not await copy.finish()
     copy.close()

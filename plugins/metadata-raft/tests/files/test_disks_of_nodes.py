@@ -30,7 +30,7 @@ def move_to_new_disk(node: Node) -> Path:
     return disk
 
 
-async def test_node_has_the_room_of_its_best_disk_and_keeps_that_of_the_metadata(cluster, monkeypatch):
+async def test_node_has_the_space_of_its_best_disk_and_keeps_that_of_the_metadata(cluster, monkeypatch):
     node, gib = cluster["a"], 1024**3
     move_to_new_disk(node)
     first = DiskStatus(path="first", size=gib, free=gib // 8, file_system=node.root.stat().st_dev)
@@ -40,7 +40,7 @@ async def test_node_has_the_room_of_its_best_disk_and_keeps_that_of_the_metadata
 
     monkeypatch.setattr(node.disk, "disks", disks)
     disk_set = node.disk.disk_set()
-    assert await node.files.copies.room.spare() > 72 * gib
+    assert await node.files.copies.free_space.available() > 72 * gib
     assert disk_set.left_free[first.file_system] == 192 * 1024**2
 
 
@@ -119,11 +119,11 @@ async def test_node_with_a_missing_disk_deletes_its_surplus_copies(cluster, fill
     add_disk(cluster[third].root, disk)
     disk.rename(disk.with_name("away"))
     await (repair := Repair(cluster[third].files, store.engine)).round()
-    assert (repair.let_go, repair.count.surplus, cluster[third].names()) == (1, 0, set())
+    assert (repair.deleted, repair.count.surplus, cluster[third].names()) == (1, 0, set())
 
 
 @pytest.mark.parametrize("drained", [0, 1], ids=["root_dir", "second disk"])
-async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_strangers(cluster, fill, store, drained):
+async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_unknown(cluster, fill, store, drained):
     node = cluster["a"]
     await fill(24)
     disk = move_to_new_disk(node)

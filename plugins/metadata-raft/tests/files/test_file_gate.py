@@ -121,7 +121,7 @@ async def test_failing_copies_are_awaited_for_a_limited_time(cluster, fill, roun
 
 
 @pytest.mark.parametrize(("full_nodes", "expected"), [("a", "complete"), ("abc", "incomplete")])
-async def test_node_without_room_waits_only_for_substitutes(cluster, fill, rounds, full_nodes, expected):
+async def test_node_without_space_waits_only_for_substitutes(cluster, fill, rounds, full_nodes, expected):
     blobs = await fill()
     empty(cluster["a"])
     with full(cluster, full_nodes):

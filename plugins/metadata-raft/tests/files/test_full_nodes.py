@@ -1,4 +1,4 @@
-"""Writes and repair pass over nodes that have no room."""
+"""Writes and repair pass over nodes that have no space."""
 
 import asyncio
 import contextlib
@@ -31,8 +31,8 @@ def fresh_measurements(monkeypatch):
 
 
 @contextlib.contextmanager
-def full(cluster: Cluster, ids: str, room: int = 0, last: int = 0):
-    """These nodes have ``room`` bytes for further files, and ``last`` bytes of last room."""
+def full(cluster: Cluster, ids: str, space: int = 0, last: int = 0):
+    """These nodes have ``space`` bytes for further files, and ``last`` bytes of emergency space."""
 
     def limit(node: Node) -> None:
         def used() -> int:
@@ -42,9 +42,9 @@ def full(cluster: Cluster, ids: str, room: int = 0, last: int = 0):
             free = MIB + last + capacity - used() - sum(sizes_of_unfinished(node))
             return [Space(free, kept=MIB + last, least=MIB)]
 
-        capacity = used() + room
-        patch.setattr(node.files.copies.room, "_spaces", spaces)
-        patch.setattr(node.files.copies.room, "_measured", 0)
+        capacity = used() + space
+        patch.setattr(node.files.copies.free_space, "_spaces", spaces)
+        patch.setattr(node.files.copies.free_space, "_measured", 0)
 
     with pytest.MonkeyPatch.context() as patch:
         for id in ids:
@@ -78,7 +78,7 @@ def count_requests(node: Node) -> Counter[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("ids", ["a", "b", "ab", "abc"])
-async def test_write_goes_to_the_next_nodes_with_room(cluster, put, read, ids):
+async def test_write_goes_to_the_next_nodes_with_space(cluster, put, read, ids):
     await cluster.add("d", "e")
     data = random_bytes(2 * MIB)
     with full(cluster, ids):
@@ -90,11 +90,11 @@ async def test_write_goes_to_the_next_nodes_with_room(cluster, put, read, ids):
     assert not cluster["a"].files.copies.marks.all()
 
 
-@pytest.mark.parametrize("others", ["", "b"], ids=["holder has room", "holder is full"])
-async def test_write_continues_elsewhere_if_the_room_ends_in_its_middle(cluster, put, read, others):
+@pytest.mark.parametrize("others", ["", "b"], ids=["holder has space", "holder is full"])
+async def test_write_continues_elsewhere_if_the_space_ends_in_its_middle(cluster, put, read, others):
     await cluster.add("d")
     data = random_bytes(8 * MIB)
-    with full(cluster, "a", room=3 * MIB), full(cluster, others):
+    with full(cluster, "a", space=3 * MIB), full(cluster, others):
         blob = await put(cluster["a"], data, name=held_by(cluster, "a", "b")[0], pieces=16)
     assert len(cluster.having(blob) - {"a", *others}) == 2
     assert not cluster["a"].names()
@@ -137,7 +137,7 @@ async def test_substitute_of_a_full_holder_is_in_its_zone(cluster, put):
 
 
 @pytest.mark.parametrize("ids", ["ab", "bc", "abc"])
-async def test_write_is_out_of_space_only_while_too_few_nodes_have_room(cluster, put, ids):
+async def test_write_is_out_of_space_only_while_too_few_nodes_have_space(cluster, put, ids):
     with full(cluster, ids):
         for _ in range(2):
             with pytest.raises(OutOfSpace, match="these nodes are full"):
@@ -148,11 +148,11 @@ async def test_write_is_out_of_space_only_while_too_few_nodes_have_room(cluster,
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("room", [0, 2 * MIB], ids=["from the start", "in the middle"])
+@pytest.mark.parametrize("space", [0, 2 * MIB], ids=["from the start", "in the middle"])
 @pytest.mark.parametrize("ids", ["ab", "bc", "abc"])
-async def test_write_uses_the_last_room_before_it_is_refused(cluster, put, read, ids, room):
+async def test_write_uses_the_emergency_space_before_it_is_refused(cluster, put, read, ids, space):
     data, names = random_bytes(4 * MIB), held_by(cluster, "a", "b")
-    with full(cluster, ids, room=room, last=6 * MIB):
+    with full(cluster, ids, space=space, last=6 * MIB):
         blob = await put(cluster["a"], data, name=names[0], pieces=8)
         assert len(cluster.having(blob)) == 2
         assert cluster.having(blob) >= set("abc") - set(ids)
@@ -163,7 +163,7 @@ async def test_write_uses_the_last_room_before_it_is_refused(cluster, put, read,
 
 
 @pytest.mark.parametrize("id", "ab")
-async def test_last_room_stays_free_while_other_nodes_have_room(cluster, fill, store, id):
+async def test_emergency_space_stays_free_while_other_nodes_have_space(cluster, fill, store, id):
     with full(cluster, id, last=6 * MIB):
         await fill()
         await Repair(cluster[id].files, store.engine).round()
@@ -214,7 +214,7 @@ async def test_substitute_asks_again_if_a_better_one_was_in_its_own_round(cluste
     assert cluster.having(blob) == {"a", better.id}
 
 
-async def test_write_is_unavailable_if_a_node_that_may_have_room_is_down(cluster, put):
+async def test_write_is_unavailable_if_a_node_that_may_have_space_is_down(cluster, put):
     await cluster["c"].kill()
     with full(cluster, "a"), pytest.raises(Unavailable, match="too few durable copies"):
         await put(cluster["a"], b"data")
@@ -222,7 +222,7 @@ async def test_write_is_unavailable_if_a_node_that_may_have_room_is_down(cluster
 
 
 @pytest.mark.parametrize("is_earlier_release", [False, True])
-async def test_full_holder_gets_one_file_until_it_has_room(cluster, put, monkeypatch, is_earlier_release):
+async def test_full_holder_gets_one_file_until_it_has_space(cluster, put, monkeypatch, is_earlier_release):
     if is_earlier_release:
         del cluster["b"].routes["GET", "/room"]
     monkeypatch.setattr(peer_space, "RETRY", 3600)
@@ -286,7 +286,7 @@ async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(
     await gone.files.stop()
 
 
-async def test_files_have_too_few_copies_while_no_node_has_room(cluster, fill, rounds):
+async def test_files_have_too_few_copies_while_no_node_has_space(cluster, fill, rounds):
     blobs = await fill()
     rounds.start("ab")
     with full(cluster, "ab"):
@@ -314,7 +314,7 @@ async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill,
     rounds.start("abc")
     await rounds.wait_for_problems()
     cluster["a"].path(blob).write_bytes(bytes(cluster["a"].path(blob).stat().st_size))
-    with full(cluster, "a", room=-MIB):
+    with full(cluster, "a", space=-MIB):
         await cluster["a"].files.verify(blob)
         await async_wait_for(lambda: cluster.having(blob) == {"b", "c"})
 
@@ -328,10 +328,10 @@ def test_space_for_metadata_depends_on_the_disk(disk, kept, least):
     assert least_for_metadata(disk, log_bytes=GIB) == least * MIB
 
 
-@pytest.mark.parametrize("without_room", ["a", "b"])
-async def test_node_out_of_service_takes_the_copy_of_a_full_node(cluster, put, without_room):
+@pytest.mark.parametrize("without_space", ["a", "b"])
+async def test_node_out_of_service_takes_the_copy_of_a_full_node(cluster, put, without_space):
     cluster.tell(out=("c",))
-    with full(cluster, without_room):
+    with full(cluster, without_space):
         for _ in range(2):  # the second write knows which node is full
             blob = await put(cluster["a"], random_bytes(MIB))
-            assert cluster.having(blob) == set("abc") - {without_room}
+            assert cluster.having(blob) == set("abc") - {without_space}

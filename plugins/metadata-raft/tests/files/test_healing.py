@@ -249,7 +249,7 @@ async def test_healing_stops_before_a_disk_is_nearly_full_and_resumes(cluster, w
         used = sum(path.stat().st_size for path in cluster["c"].root.glob("blobs/*/*"))
         return [Space(free - used, size=GIB, has_metadata=True)]
 
-    monkeypatch.setattr(cluster["c"].files.copies.room, "_spaces", spaces)
+    monkeypatch.setattr(cluster["c"].files.copies.free_space, "_spaces", spaces)
     monkeypatch.setattr(free_space, "MAX_AGE", 600)
     await kill(cluster, "b")
     rounds.start("a", heal_after=0)
@@ -265,7 +265,7 @@ async def test_healing_stops_before_a_disk_is_nearly_full_and_resumes(cluster, w
     assert (await copies.send(unsent, cluster["c"].membership.me)).is_durable
 
     free = GIB
-    cluster["c"].files.copies.room._expires = 0
+    cluster["c"].files.copies.free_space._expires = 0
     await rounds.wait_for_problems()
     assert all("c" in cluster.having(blob) for blob in blobs)
 

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 from bleepstore.metadata.commands import ForgetGarbage
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft.files import repair as room
+from bleepstore_metadata_raft.files import repair as repair_module
 from bleepstore_metadata_raft.files import slice_ranges
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
@@ -25,7 +25,7 @@ async def repair(cluster: Cluster, store: Store) -> dict[str, tuple[int, int, in
     for id, node in cluster.nodes.items():
         work = Repair(node.files, store.engine)
         await work.round()
-        did[id] = (work.fetched, work.let_go, work.failed)
+        did[id] = (work.fetched, work.deleted, work.failed)
     return did
 
 
@@ -149,7 +149,7 @@ async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store,
 
 
 async def test_rows_are_compared_in_batches(cluster, store, fill, monkeypatch):
-    monkeypatch.setattr(room, "BATCH", 2)
+    monkeypatch.setattr(repair_module, "BATCH", 2)
     monkeypatch.setattr(slice_ranges, "MIN_NAMES", 1)
     blobs = await fill()
     for blob in blobs:
@@ -161,7 +161,7 @@ async def test_rows_are_compared_in_batches(cluster, store, fill, monkeypatch):
 
 @pytest.mark.parametrize("damage", ["new disk", "all copies lost", "unknown files"])
 async def test_number_of_scans_does_not_grow_with_the_batches(cluster, store, fill, put, monkeypatch, damage):
-    monkeypatch.setattr(room, "BATCH", 1)
+    monkeypatch.setattr(repair_module, "BATCH", 1)
     for blob in await fill(24):
         if damage == "unknown files":
             await put(cluster["c"], b"no row names this")

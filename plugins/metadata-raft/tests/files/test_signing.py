@@ -30,15 +30,15 @@ KEY = bytes(range(32))
 each_algorithm = pytest.mark.parametrize("algorithm", Algorithm)
 
 
-def sealed(frames: Frames, data: bytes) -> bytes:
-    return b"".join(head + piece for head, piece in frames.seal(data))
+def signed_frames(frames: Frames, data: bytes) -> bytes:
+    return b"".join(head + piece for head, piece in frames.sign(data))
 
 
 @each_algorithm
 @given(st.lists(st.binary(max_size=40), max_size=5), st.integers(1, 50))
 def test_body_is_unchanged_however_frames_are_split(algorithm, pieces, step):
-    sealing, opening = Frames(KEY, algorithm), Frames(KEY, algorithm)
-    sent = b"".join(sealed(sealing, piece) for piece in pieces) + sealing.end()
+    sending, opening = Frames(KEY, algorithm), Frames(KEY, algorithm)
+    sent = b"".join(signed_frames(sending, piece) for piece in pieces) + sending.end()
     received = [piece for at in range(0, len(sent), step) for piece in opening.open(sent[at : at + step])]
     assert b"".join(received) == b"".join(pieces)
     assert opening.ended
@@ -47,8 +47,8 @@ def test_body_is_unchanged_however_frames_are_split(algorithm, pieces, step):
 @each_algorithm
 @given(st.randoms(use_true_random=False))
 def test_changed_body_is_refused_before_any_byte_is_returned(algorithm, random: random.Random):
-    sealing = Frames(KEY, algorithm)
-    frames = [sealed(sealing, bytes([n]) * 10) for n in range(4)] + [sealing.end()]
+    sending = Frames(KEY, algorithm)
+    frames = [signed_frames(sending, bytes([n]) * 10) for n in range(4)] + [sending.end()]
     match random.randrange(5):
         case 0:  # a bit
             n = random.randrange(5)
@@ -79,7 +79,7 @@ def test_changed_body_is_refused_before_any_byte_is_returned(algorithm, random: 
 
 @each_algorithm
 def test_long_pieces_become_several_frames(algorithm):
-    body = sealed(Frames(KEY, algorithm), bytes(2 * FRAME + 1))
+    body = signed_frames(Frames(KEY, algorithm), bytes(2 * FRAME + 1))
     assert [len(piece) for piece in Frames(KEY, algorithm).open(body)] == [FRAME, FRAME, 1]
 
 
@@ -105,9 +105,9 @@ def test_signatures_and_keys_match_the_specification():
     position = bytes(8) + length
     for purpose, frames in (b"request body", signature.request_body), (b"reply body", signature.reply_body):
         expected = mac(mac(key, purpose), position + b"data")
-        assert sealed(frames(Algorithm.HMAC), b"data") == length + expected + b"data"
+        assert signed_frames(frames(Algorithm.HMAC), b"data") == length + expected + b"data"
         expected = blake3(b"data" + position, key=mac(key, purpose + b" blake3")).digest()
-        assert sealed(frames(Algorithm.BLAKE3), b"data") == length + expected + b"data"
+        assert signed_frames(frames(Algorithm.BLAKE3), b"data") == length + expected + b"data"
 
 
 def test_stamp_is_accepted_once_and_only_while_recent():

@@ -8,7 +8,7 @@ from bleepstore.metadata import MetadataUnavailable
 from bleepstore.storage import Blob, Unavailable
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.files.surplus_copies import LettingGo
+from bleepstore_metadata_raft.files.surplus_copies import SurplusDeletion
 
 from tests.support.waiting import async_wait_for
 
@@ -33,7 +33,7 @@ def in_order(cluster):
 
 
 async def delete_surplus(node):
-    result = LettingGo(node.files, CopySearch(node.files), [BLOB])
+    result = SurplusDeletion(node.files, CopySearch(node.files), [BLOB])
     await result.run()
     return result
 

@@ -27,7 +27,7 @@ NO_SPARE = "no other node may fail: writes would stop until it returns"
 
 
 def check_engine(settings: Settings) -> None:
-    """Raises CommandFailed for the configuration of a single server."""
+    """Check that the configuration is for a cluster and not a single server. Raises CommandFailed."""
     if settings.metadata.engine != "raft":
         raise CommandFailed(
             f"metadata.engine: is {settings.metadata.engine}; this command needs raft: "
@@ -52,7 +52,10 @@ def client_of(settings: Settings) -> Iterator[tuple[Client, Sequence[Member]]]:
 
 
 def _known_nodes(cluster: ClusterSettings) -> list[Member]:
-    """A file that all nodes share may lack ``bind_addr``. Raises CommandFailed."""
+    """The nodes in the configuration.
+
+    A file that all nodes share may lack ``bind_addr``. Raises CommandFailed.
+    """
     addresses = dict.fromkeys(filter(None, (cluster.bind_addr, *cluster.peers)))
     for address in addresses:
         if not address.rpartition(":")[2].isdecimal():
@@ -62,7 +65,7 @@ def _known_nodes(cluster: ClusterSettings) -> list[Member]:
 
 
 def _reachable(address: str) -> str:
-    """An address without a host means this machine."""
+    """The address to connect to. An address without a host means this machine."""
     host, port = split_address(address)
     if host not in ANY:
         return address

@@ -52,7 +52,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster drain``. Raises CommandFailed."""
     node, state = asyncio.run(_run(options.settings, options))
     text = f"{node}: {options.complete(STATES[state].format(node=node))}"
     print_outcome({"node": node, "state": state}, text, as_json=options.json)
@@ -60,7 +60,7 @@ def run(options: Namespace) -> int:
 
 
 async def _run(settings: Settings, options: Namespace) -> tuple[str, str]:
-    """Returns the id of the node, and one of STATES."""
+    """Begin or undo the drain. Returns the id of the node, and one of STATES."""
     with client_of(settings) as (client, known):
         status = await status_in_service(client, known)
         node = find_node(status, options.node)
@@ -85,7 +85,7 @@ async def _check_release(client: Client, node: NodeStatus) -> None:
 
 
 async def _check_others(client: Client, status: ClusterStatus, node: NodeStatus, replicas: int) -> None:
-    """Raises CommandFailed unless the other nodes can take the files."""
+    """Check that the other nodes can take the files. Raises CommandFailed."""
     others = [other for other in status.nodes if other is not node and not other.draining]
     if len(others) < replicas:
         raise CommandFailed(TOO_FEW.format(node=node.id))

@@ -50,7 +50,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster export``. Raises CommandFailed."""
     if options.directory is None:
         raise CommandFailed("DIR: must be set to a new directory for the data")
     asyncio.run(_export(options, Path(options.directory)))
@@ -72,8 +72,10 @@ async def _export(options: Namespace, directory: Path) -> None:
         line = Line()
         if settings.storage.backend == "local":  # the nodes and the new server share all other backends
             async with options.open_store(settings=single, create=True) as services:
-                room = FreeSpace(services.storage, None)
-                disk = SpreadBackend(services.storage, client, CopyNotes(incoming), room, replicas=1, sync=1)
+                free_space = FreeSpace(services.storage, None)
+                disk = SpreadBackend(
+                    services.storage, client, CopyNotes(incoming), free_space, replicas=1, sync=1
+                )
                 for _ in range(PASSES):
                     copy = await fetch_copy(client, addresses, incoming / "metadata.db")
                     if await _fetch_files(copy, disk, line):
@@ -94,7 +96,7 @@ async def _export(options: Namespace, directory: Path) -> None:
 
 
 def _check_directory(database: Path, incoming: Path, settings: Settings) -> None:
-    """Raise CommandFailed if the export would replace more than the files of an interrupted one."""
+    """Check that the export replaces at most the files of an interrupted one. Raises CommandFailed."""
     if database.exists():
         # A server may have used the empty store since the interruption.
         can_continue = incoming.exists() and is_unused(database, None, configured_buckets(settings))

@@ -30,7 +30,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster join``. Raises CommandFailed."""
     settings: Settings = options.settings
     asyncio.run(_check(settings, options.replace))
     path = settings.sections["metadata.raft"].path
@@ -50,7 +50,7 @@ def run(options: Namespace) -> int:
 
 
 async def _check(settings: Settings, replaced: str | None) -> None:
-    """Raises CommandFailed if the node could not join."""
+    """Check that the node can join. Raises CommandFailed."""
     cluster = settings.sections["cluster"]
     path = settings.sections["metadata.raft"].path
     with client_of(settings) as (client, known):
@@ -68,7 +68,7 @@ async def _check(settings: Settings, replaced: str | None) -> None:
 
 
 def _check_removed(database: Path, nodes: Sequence[NodeStatus]) -> None:
-    """Raises CommandFailed unless the store belongs to a node that was removed."""
+    """Check that the store belongs to a node that was removed. Raises CommandFailed."""
     kept = identity_path(database)
     if not kept.exists() or identity(kept, "").id in {node.id for node in nodes}:
         raise CommandFailed(f"{database}: there is a store already; a new node needs an empty directory")

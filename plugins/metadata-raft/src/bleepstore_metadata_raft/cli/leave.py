@@ -37,7 +37,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster leave``. Raises CommandFailed."""
     settings: Settings = options.settings
     check_engine(settings)
     database: Path = settings.sections["metadata.raft"].path

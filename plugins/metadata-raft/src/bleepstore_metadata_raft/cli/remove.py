@@ -42,7 +42,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster remove``. Raises CommandFailed."""
     removed, warned = asyncio.run(_remove(options.settings, options.node, force=options.force))
     facts = {"removed": removed, "warnings": warned}
     print_outcome(facts, f"{removed}: removed", *warned, as_json=options.json)
@@ -80,7 +80,7 @@ async def remove(settings: Settings, name: str, *, force: bool) -> str:
 
 
 async def _check_last_copies(client: Client, status: ClusterStatus, id: str) -> None:
-    """Raises CommandFailed if a file has no copy on the other nodes, and StorageFault."""
+    """Check that each file has a copy on another node. Raises CommandFailed and StorageFault."""
     for node in status.serving:
         try:
             answer = await client.ask(node, "GET", f"/last-copies?{urlencode({'member': id})}")

@@ -42,7 +42,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster rescue-log``. Raises CommandFailed."""
     removed = asyncio.run(_rescue(options.settings, Line(as_json=options.json)))
     print_outcome(
         {"removed_servers": removed},
@@ -54,7 +54,7 @@ def run(options: Namespace) -> int:
 
 
 async def _rescue(settings: Settings, line: Line) -> int:
-    """Returns the number of servers that were removed. Raises CommandFailed."""
+    """Rescue the log. Returns the number of servers that were removed. Raises CommandFailed."""
     with client_of(settings) as (client, known):
         status = await status_in_service(client, known)
         node, quorum = await _settled_quorum(client, status.serving)
@@ -84,7 +84,10 @@ async def _settled_quorum(client: Client, nodes: Sequence[Member]) -> tuple[Memb
 
 
 async def _first_answer(client: Client, nodes: Sequence[Member]) -> tuple[Member, Quorum]:
-    """Raises CommandFailed if all nodes have an earlier release, and StorageFault."""
+    """The first node that reports the quorum, and its answer.
+
+    Raises CommandFailed if all nodes have an earlier release, and StorageFault.
+    """
     for node in nodes:
         with contextlib.suppress(OtherRelease):
             return node, await _quorum(client, node)

@@ -39,7 +39,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster restart-log``. Raises CommandFailed."""
     asyncio.run(_restart(options.settings, force=options.force, as_json=options.json))
     return DONE
 
@@ -88,7 +88,7 @@ def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
 
 
 async def _position(client: Client, node: NodeStatus) -> LogPosition:
-    """Raises StorageFault."""
+    """Ask a node for its position in the log. Raises StorageFault."""
     try:
         return await ask_position(client, node.member)
     except OtherRelease as fault:

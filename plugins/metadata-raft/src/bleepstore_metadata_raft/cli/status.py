@@ -30,7 +30,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``bleepstore cluster status``. Raises CommandFailed."""
     status, problems = asyncio.run(_ask(options.settings))
     if options.json:
         listed = [{"id": problem.id, **asdict(problem), "node": node} for node, problem in problems]
@@ -110,7 +110,7 @@ def _suggestion(status: ClusterStatus) -> Iterator[str]:
 
 
 def _third_copy(status: ClusterStatus, settings: Settings) -> Iterator[str]:
-    """From five nodes on, the log survives the failure of two. The files should too."""
+    """Advise a third copy of files from five nodes on, because the log then survives two failures."""
     storage = settings.storage
     if storage.backend == "local" and storage.replicas < 3 and len(status.nodes) >= 5:
         yield "if two nodes fail, some files may be unreadable: set storage.replicas to 3 on all nodes"

@@ -37,7 +37,10 @@ class Balancing:
         zones: Mapping[str, str],
         copies: int,
     ) -> None:
-        """``hashes`` has each member's hash for each slice. ``copies`` is at most the number of members."""
+        """Assign the slices to the members.
+
+        ``hashes`` has each member's hash for each slice. ``copies`` is at most the number of members.
+        """
         self._zones = zones
         self._limits = zone_limits(zones, copies)
         self._scores = [{member: row[member] // weights[member] + 1 for member in row} for row in hashes]

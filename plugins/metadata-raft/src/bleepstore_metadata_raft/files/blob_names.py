@@ -10,7 +10,10 @@ NAME = re.compile(r"[0-9a-f]{32}")
 
 
 def is_blob_name(name: object) -> bool:
-    """A row of a damaged or manipulated database can have any value."""
+    """Whether this is a valid name for a blob.
+
+    A row of a damaged or manipulated database can have any value.
+    """
     return type(name) is str and NAME.fullmatch(name) is not None
 
 

@@ -2,9 +2,9 @@
 
 | request | effect |
 |---|---|
-| `PUT /blobs/NAME?size=&label=&last=` | store a copy durably. With `last` it may use the last room |
+| `PUT /blobs/NAME?size=&label=&last=` | store a copy durably. With `last` it may use the emergency space |
 | `PUT /blobs/NAME?size=&label=&healing=` | the same, unless a disk would become nearly full |
-| `GET /room` | return the bytes that further files may take: usually, with the last room, and for healing |
+| `GET /room` | return the bytes available for files: usually, with the emergency space, and for healing |
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
@@ -36,7 +36,7 @@ class BlobRequests:
             ("GET", "/blobs"): self._get,
             ("DELETE", "/blobs"): self._delete,
             ("GET", "/labels"): self._label,
-            ("GET", "/room"): self._room,
+            ("GET", "/room"): self._free_space,
             ("POST", "/held"): self._held,
             ("GET", "/in-flight"): self._in_flight,
             ("GET", "/at-work"): self._at_work,
@@ -45,20 +45,20 @@ class BlobRequests:
     async def _put(self, incoming: Incoming) -> Answer:
         label = bytes.fromhex(incoming.query.get("label", ""))
         size = max(int(incoming.query["size"]), 0) if "size" in incoming.query else None
-        is_last = "last" in incoming.query
+        is_emergency = "last" in incoming.query
         is_healing = "healing" in incoming.query
         await self._backend.store_copy(
-            _name(incoming.name), incoming.body, label, size, is_last=is_last, is_healing=is_healing
+            _name(incoming.name), incoming.body, label, size, is_emergency=is_emergency, is_healing=is_healing
         )
         return b""
 
-    async def _room(self, incoming: Incoming) -> Answer:
-        room = self._backend.copies.room
+    async def _free_space(self, incoming: Incoming) -> Answer:
+        free_space = self._backend.copies.free_space
         return as_json(
             {
-                "bytes": await room.spare(),
-                "last": await room.spare(is_last=True),
-                "healing": await room.spare_for_healing(),
+                "bytes": await free_space.available(),
+                "last": await free_space.available(is_emergency=True),
+                "healing": await free_space.available_for_healing(),
             }
         )
 

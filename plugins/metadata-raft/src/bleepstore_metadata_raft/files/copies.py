@@ -27,7 +27,7 @@ from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.peer_space import PeerSpace
 from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader
-from bleepstore_metadata_raft.files.temporary_copies import SurplusCopies
+from bleepstore_metadata_raft.files.temporary_copies import SurplusReporter
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.internal_http.client import Call, Client
 from bleepstore_metadata_raft.membership import Member
@@ -43,11 +43,11 @@ class Copy:
     A failure is stored in :attr:`fault` and not raised, because the write can still succeed.
     """
 
-    def __init__(self, client: Client, member: Member, path: str, rooms: PeerSpace) -> None:
+    def __init__(self, client: Client, member: Member, path: str, peer_space: PeerSpace) -> None:
         self.member = member
         self._client = client
         self._path = path
-        self._rooms = rooms
+        self._peer_space = peer_space
         self._call: Call | None = None
         self.fault: StorageFault | None = None
         self.is_durable = False
@@ -88,7 +88,7 @@ class Copy:
             except StorageFault as fault:
                 self.fault = fault
         if isinstance(self.fault, OutOfSpace):
-            self._rooms.note_refusal(self.member)
+            self._peer_space.note_refusal(self.member)
         self.is_durable = self.fault is None
         return self.is_durable
 
@@ -106,7 +106,7 @@ class Copies:
         disk: StorageBackend,
         client: Client,
         notes: CopyNotes,
-        room: FreeSpace,
+        free_space: FreeSpace,
         *,
         replicas: int,
         sync: int,
@@ -114,14 +114,14 @@ class Copies:
         """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
         self.membership = client.membership
         self.disk = disk
-        self.room = room
+        self.free_space = free_space
         self.peer_space = PeerSpace(client)
         self.marks = WriteMarks(notes.folder / "writing")
         self._client = client
         self.notes = notes
         self.replicas = replicas
         self._sync = sync
-        self.surplus = SurplusCopies(client)
+        self.surplus = SurplusReporter(client)
         self._placed: tuple[tuple[Member, ...], object, Placement] | None = None
         self._background: set[asyncio.Task[Any]] = set()
 
@@ -148,9 +148,9 @@ class Copies:
         me = self.membership.me.id
         return me in self.membership.draining and not self.placement.slices(me)
 
-    def passes_on(self, name: str) -> bool:
+    def writes_for_others(self, name: str) -> bool:
         """Whether this node writes a blob for other holders. Its own copy then does not count."""
-        return self.is_leaving or not (self.placement.is_even or self.keeps(name))
+        return self.is_leaving or not (self.placement.is_even or self.is_holder(name))
 
     def others(self, name: str) -> list[Member]:
         """The other members in order of preference for a blob: holders first, those out of service last."""
@@ -183,11 +183,11 @@ class Copies:
         others = placement.across_zones(ordered[len(holders) :], [*having, *holders])
         return holders + sorted(others, key=lambda id: id in self.membership.draining)
 
-    def keeps(self, name: str) -> bool:
+    def is_holder(self, name: str) -> bool:
         """Whether this node is a holder of a blob."""
         return self.membership.me.id in self.placement.holders(name)
 
-    def no_room(self) -> OutOfSpace:
+    def out_of_space(self) -> OutOfSpace:
         """The error for a file that does not fit on this node."""
         return OutOfSpace(f"node {self.membership.me.id} has no room for the file")
 
@@ -198,14 +198,14 @@ class Copies:
         size: int | None,
         label: bytes | None,
         *,
-        is_last: bool = False,
+        is_emergency: bool = False,
         is_healing: bool = False,
     ) -> Copy:
         """A copy for another node. Its transfer begins with the first piece."""
         facts = {
             "size": size,
             "label": label and label.hex(),
-            "last": int(is_last),
+            "last": int(is_emergency),
             "healing": int(is_healing),
         }
         query = urlencode({key: value for key, value in facts.items() if value})
@@ -270,5 +270,5 @@ class Copies:
         if self._background:
             await asyncio.wait(self._background)
         await self.peer_space.stop()
-        await self.room.stop()
+        await self.free_space.stop()
         self.marks.close()

@@ -12,9 +12,9 @@ class CopyCount:
     kept: int = 0
     """This node is a holder and has a copy."""
     missing: int = 0
-    """This node is a holder, has no copy, and has room for one."""
+    """This node is a holder, has no copy, and has space for one."""
     passed_over: int = 0
-    """This node is a holder, has no copy, and has no room for one."""
+    """This node is a holder, has no copy, and has no space for one."""
     smallest: int = 0
     """The size in bytes of the smallest of ``passed_over``."""
     too_few: int = 0
@@ -49,13 +49,13 @@ class Progress:
         self._left = left
 
     def seconds_left(self, now: float) -> float | None:
-        """The estimate assumes the average speed so far. ``None``: no file is done yet."""
+        """Estimate the remaining time from the average speed so far. ``None``: no file is done yet."""
         if not self._left:
             return 0
         return (now - self._began) * self._left / self._done if self._done else None
 
     def describe(self, now: float) -> str:
-        """A sentence."""
+        """The progress as a sentence."""
         total = self._done + self._left
         seconds = self.seconds_left(now)
         if seconds is None:

@@ -1,27 +1,31 @@
-"""The problems of a node whose files are not where they should be."""
+"""The problems of a node whose files are not where they should be, and the progress of ``healing``."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from time import monotonic
 
 from bleepstore.problems import Problem
 from bleepstore.terminal import counted, format_bytes
 
-from bleepstore_metadata_raft.files.healing_problems import healing_problems
+from bleepstore_metadata_raft.files.dead_members import older_members
+from bleepstore_metadata_raft.files.healing import Healing
+from bleepstore_metadata_raft.files.healing_pass import Obstacles
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.membership import Membership
 
 ROUND_WAIT = 3.0
 """Seconds for which the check waits for a round. Short rounds then cause no problem."""
 WAIT = "Keep all nodes running until the files are copied."
-MAKE_ROOM = (
+ADD_SPACE = (
     "Give the node another disk with `bleepstore disks add DIR DISK`, or a lower `cluster.weight`. "
     "If most nodes are full, add a node or delete objects."
 )
 DISK_REMEDY = (
     "Mount the disk. If it is dead, run `bleepstore disks forget DIR {}`: the node then fetches the files."
 )
+WAIT_FOR_HEALING = "Keep the other nodes running until the files are copied."
 
 
 async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
@@ -34,24 +38,25 @@ async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
         text = "The node counts the copies of its files after a start or a change. Some may be missing."
         remedy = "Wait before you stop a node. If this lasts, read the server log of the node."
         problems.append(Problem(kind="copies-uncounted", severity="warning", text=text, remedy=remedy))
-    problems += healing_problems(schedule.healing, schedule.backend.membership)
+    problems += _healing(schedule.healing, schedule.backend.membership)
     problems += await _full(schedule)
     problems += _owed((owed | notes.owed()) - schedule.healing.healed_writes)
     return problems
 
 
 async def _full(schedule: RepairSchedule) -> list[Problem]:
-    room = schedule.backend.copies.room
+    free_space = schedule.backend.copies.free_space
     passed_over = schedule.repair.count.passed_over
-    if schedule.is_draining or schedule.missing_disks or (not passed_over and await room.fits(None)):
+    if schedule.is_draining or schedule.missing_disks or (not passed_over and await free_space.fits(None)):
         return []
+    available = await free_space.available()
     text = (
         "The node is full and is passed over: new files go to nodes with room. It has room for "
-        f"{format_bytes(await room.spare())}, and keeps {format_bytes(room.kept)} free for other data."
+        f"{format_bytes(available)}, and keeps {format_bytes(free_space.kept)} free for other data."
     )
     if passed_over:
         text += f" It has no room for {counted(passed_over, 'file')} that it should have."
-    return [Problem(kind="node-full", severity="warning", text=text, remedy=MAKE_ROOM)]
+    return [Problem(kind="node-full", severity="warning", text=text, remedy=ADD_SPACE)]
 
 
 def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
@@ -100,7 +105,7 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
         text = f"{lack}, because the node is full. It copies them to other nodes if these have room."
         if count.fault:
             text += f" The last attempt failed: {count.fault}."
-        yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=MAKE_ROOM)
+        yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=ADD_SPACE)
     elif too_few > 0:
         text = f"{lack}. The node fetches its files: {progress}"
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
@@ -137,3 +142,46 @@ def _owed(owed: Mapping[str, int]) -> Iterator[Problem]:
                 remedy=f"Start node {member}, which then fetches the files, or remove it. "
                 "If it is full, give it room.",
             )
+
+
+def _healing(healing: Healing, membership: Membership) -> list[Problem]:
+    """Report the progress of healing, or why it has stopped."""
+    if not healing.dead:
+        return []
+    dead = _nodes(healing.dead)
+    if older := older_members(membership):
+        text = (
+            f"The copies on {dead} are not replaced, because {_nodes(older)} last ran release 0.6 or earlier."
+        )
+        remedy = "Upgrade all nodes. If a node will not return, run `bleepstore cluster remove NODE`."
+        return [Problem(kind="healing-stopped", severity="warning", text=text, remedy=remedy)]
+    if healing.left == 0:
+        return []
+    if healing.left is None:
+        text = f"The node counts the files that have too few copies without {dead}."
+        return [Problem(kind="files-healing", severity="warning", text=text, remedy=WAIT_FOR_HEALING)]
+
+    lack = f"Without {dead}, there are too few copies of {counted(healing.left, 'file')}."
+    if healing.obstacles is None:
+        text = f"{lack} This node sends them to other nodes: {healing.progress.describe(monotonic())}"
+        return [Problem(kind="files-healing", severity="warning", text=text, remedy=WAIT_FOR_HEALING)]
+    cause, other_remedy = _cause_and_remedy(healing.obstacles)
+    remedy = f"Start {dead}, or {other_remedy}. Healing continues automatically."
+    return [Problem(kind="healing-stopped", severity="warning", text=f"{lack} {cause}", remedy=remedy)]
+
+
+def _cause_and_remedy(obstacles: Obstacles) -> tuple[str, str]:
+    if obstacles.awaited:
+        awaited = _nodes(obstacles.awaited)
+        return f"Healing waits for an answer from {awaited}, for up to `cluster.heal_after`.", awaited
+    if obstacles.fault:
+        return f"The last attempt to send one failed: {obstacles.fault}.", "fix the cause of the failure"
+    if obstacles.full:
+        cause = f"Healing has stopped, because the disks of {_nodes(obstacles.full)} would be nearly full."
+        return cause, "add an empty disk or a node, or delete objects"
+    return "Healing has stopped, because no further node can take a copy.", "add a node"
+
+
+def _nodes(ids: Collection[str]) -> str:
+    noun = "node" if len(ids) == 1 else "the nodes"
+    return f"{noun} {', '.join(sorted(ids))}"

@@ -1,6 +1,6 @@
 """Decides whether a node still waits for its files. ``health/ready?files=true`` returns the answer.
 
-Every wait ends. The node does not wait for files that no node has, for room, or for a missing disk. It waits
+Every wait ends. The node does not wait for files that no node has, for space, or for a missing disk. It waits
 for a limited time for files that it has tried to fetch in vain.
 """
 

@@ -2,7 +2,7 @@
 
 Metadata and log usually share a disk with the files, and they grow with every write in the cluster. So the
 node takes no more files while some space is still free, and stays in service. A part of this space is
-its *last room*, for writes that would otherwise be refused.
+its *emergency space*, for writes that would otherwise be refused.
 """
 
 from __future__ import annotations
@@ -84,54 +84,54 @@ class FreeSpace:
         self._log_bytes = log_bytes
         self.kept = 0
         """Bytes that files must leave free."""
-        self._least = self._last_room = 0
+        self._least = self._emergency_space = 0
         self._measured = self._written = self._claimed = 0
         self._for_healing = 0
         self._expires = self._refuses_until = 0.0
         self._measuring: asyncio.Task[None] | None = None
 
-    async def spare(self, wanted: int = UNLIMITED, *, is_last: bool = False) -> int:
+    async def available(self, wanted: int = UNLIMITED, *, is_emergency: bool = False) -> int:
         """The bytes that further files may take. The number may be older if it is far above ``wanted``.
 
-        ``is_last``: including the last room.
+        ``is_emergency``: including the emergency space.
         """
         if monotonic() < self._refuses_until:
             return 0
         await self._update(wanted)
-        return max(self._left(is_last=is_last) - self._claimed, 0)
+        return max(self._left(is_emergency=is_emergency) - self._claimed, 0)
 
-    async def spare_for_healing(self) -> int:
+    async def available_for_healing(self) -> int:
         """The bytes that substitutes for the copies of dead members may take."""
-        spare = await self.spare()
+        spare = await self.available()
         return max(min(spare, self._for_healing - self._written - self._claimed), 0)
 
-    def _left(self, *, is_last: bool) -> int:
-        return self._measured - self._written + (self._last_room if is_last else 0)
+    def _left(self, *, is_emergency: bool) -> int:
+        return self._measured - self._written + (self._emergency_space if is_emergency else 0)
 
-    async def fits(self, size: int | None, *, is_last: bool = False) -> bool:
+    async def fits(self, size: int | None, *, is_emergency: bool = False) -> bool:
         size = SMALL_FILE if size is None else size
-        return await self.spare(size, is_last=is_last) > size
+        return await self.available(size, is_emergency=is_emergency) > size
 
     async def claim(
-        self, size: int | None, *, is_last: bool = False, is_healing: bool = False
+        self, size: int | None, *, is_emergency: bool = False, is_healing: bool = False
     ) -> Claim | None:
         """Reserve room for a file. ``None``: there is too little."""
-        if not await self.fits(size, is_last=is_last):
+        if not await self.fits(size, is_emergency=is_emergency):
             return None
-        if is_healing and await self.spare_for_healing() <= (size or 0):
+        if is_healing and await self.available_for_healing() <= (size or 0):
             return None
         self._claimed += size or 0
-        return Claim(self, size or 0, is_last=is_last)
+        return Claim(self, size or 0, is_emergency=is_emergency)
 
-    async def use(self, size: int, claimed: int, *, is_last: bool) -> bool:
+    async def use(self, size: int, claimed: int, *, is_emergency: bool) -> bool:
         """Whether a piece may be written, of which ``claimed`` bytes were reserved.
 
         Other processes do not know the claims of this one. So reserved bytes may use a part of :attr:`kept`.
         """
         await self._update(size)
-        kept = self._least if is_last else self.kept
+        kept = self._least if is_emergency else self.kept
         floor = -kept // 4 if claimed >= size else self._claimed - claimed
-        if self._left(is_last=is_last) - size < floor:
+        if self._left(is_emergency=is_emergency) - size < floor:
             return False
         self._written += size
         return True
@@ -165,7 +165,7 @@ class FreeSpace:
         self.kept = best.kept
         self._least = last.least
         self._measured, self._written = best.free - best.kept, self._written - written
-        self._last_room = last.free - last.least - self._measured
+        self._emergency_space = last.free - last.least - self._measured
         self._for_healing = healing_space(spaces)
         self._expires = monotonic() + MAX_AGE
 
@@ -204,22 +204,22 @@ class FreeSpace:
 class Claim:
     """The room that is reserved for one file."""
 
-    def __init__(self, room: FreeSpace, size: int, *, is_last: bool) -> None:
-        self.is_last = is_last
-        """Whether the file may use the last room."""
-        self._room = room
+    def __init__(self, free_space: FreeSpace, size: int, *, is_emergency: bool) -> None:
+        self.is_emergency = is_emergency
+        """Whether the file may use the emergency space."""
+        self._free_space = free_space
         self._left = size
 
     async def use(self, size: int) -> bool:
         """Whether the next piece may be written."""
         claimed = min(size, self._left)
-        if not await self._room.use(size, claimed, is_last=self.is_last):
+        if not await self._free_space.use(size, claimed, is_emergency=self.is_emergency):
             return False
         self._left -= claimed
-        self._room.release(claimed)
+        self._free_space.release(claimed)
         return True
 
     def release(self) -> None:
         """Give up the rest. Idempotent."""
-        self._room.release(self._left)
+        self._free_space.release(self._left)
         self._left = 0

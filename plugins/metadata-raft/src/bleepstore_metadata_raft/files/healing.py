@@ -37,7 +37,7 @@ class Healing:
     """The part of one node."""
 
     def __init__(self, backend: SpreadBackend, metadata: SqliteEngine, heal_after: float) -> None:
-        """``heal_after``: seconds. Infinity turns healing off."""
+        """Heal members that are out of service for ``heal_after`` seconds. Infinity turns healing off."""
         self._backend = backend
         self._membership = backend.membership
         self._metadata = metadata
@@ -77,7 +77,7 @@ class Healing:
         return None if has_resumed else self._stopped.obstacles
 
     def repeat(self) -> None:
-        """Substitutes may be missing. Start another pass after the usual pause."""
+        """Start another pass after the usual pause, because substitutes may be missing."""
         self._is_due = True
 
     async def run(self) -> None:
@@ -121,7 +121,7 @@ class Healing:
         return Counter({id: owed[id] for id in dead})
 
     async def _run_pass(self, dead: frozenset[str], must_end: Callable[[], bool]) -> float:
-        """Returns the seconds after which the pass may be repeated."""
+        """Run one pass. Returns the seconds after which the pass may be repeated."""
         self._is_due = False
         owed = self._owed_to(dead)
         began = monotonic()

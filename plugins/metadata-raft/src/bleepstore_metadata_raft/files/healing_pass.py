@@ -146,7 +146,7 @@ class HealingPass:
         return any(zone_of(id, membership.sites) not in zones for id in living)
 
     async def _send(self, shortages: Sequence[Shortage]) -> int:
-        """Returns the number of files that still have too few copies."""
+        """Send substitutes to other nodes. Returns the number of files that still have too few copies."""
         substitutes = Substitutes(self._backend, self._search, self._dead)
         failed = 0
 

@@ -1,4 +1,4 @@
-"""Adds what follows from the placement to the statuses of the nodes: shares, suggested weights, problems."""
+"""Adds each node's share of the files to its status, and suggests weights that fit the disks."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from functools import lru_cache
 from bleepstore.problems import NodeStatus
 
 from bleepstore_metadata_raft.files.placement import Placement
-from bleepstore_metadata_raft.files.unreachable_files import unreachable_files
+from bleepstore_metadata_raft.files.silent_nodes import with_file_problems
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_discovery import split_address
@@ -21,9 +21,6 @@ GAIN = 1.25
 """Weights are suggested if the disks differ by this factor, and the cluster could store as much more."""
 TOLERANCE = 0.06
 """A suggested weight may differ by this part from the exact one, so that the numbers are small."""
-HEALING_KINDS = ("files-healing", "healing-stopped", "too-few-copies", "files-without-copy")
-HEALED = "Healing is complete: the other nodes have replaced these copies."
-NOT_HEALED = "They are not all replaced yet. Healing begins after `cluster.heal_after`, unless that is off."
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,33 +52,10 @@ class NodeShares:
         ]
 
     def with_problems(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
-        """The statuses with a problem if the nodes that do not answer have all copies of some files."""
-        silent = {node.node for node in nodes if not node.answers}
-        if not self.replicas or not silent:
+        """The statuses with the state of the files of nodes that do not answer: see ``silent_nodes``."""
+        if not self.replicas or all(node.answers for node in nodes):
             return nodes
-        problem = unreachable_files(self._placement(self.sites), silent, self.healed)
-        if problem is None:
-            return self._with_healed(nodes)
-        # All nodes must choose the same one. It must answer, because the alerts of a silent node never end.
-        reporter = min(nodes, key=lambda node: (not node.answers, node.node))
-        return [
-            replace(node, problems=(*node.problems, problem)) if node is reporter else node for node in nodes
-        ]
-
-    def _with_healed(self, nodes: Sequence[NodeStatus]) -> list[NodeStatus]:
-        """The statuses, in which the problem of a silent node says whether its copies have been replaced."""
-        answering = [node for node in nodes if node.answers]
-        is_healing = any(problem.kind in HEALING_KINDS for node in answering for problem in node.problems)
-        statuses = []
-        for node in nodes:
-            if node.answers or node.node in self.draining:
-                statuses.append(node)
-                continue
-            have_finished = all(node.node in self.healed.get(healer.node, ()) for healer in answering)
-            state = HEALED if answering and have_finished and not is_healing else NOT_HEALED
-            problems = [replace(problem, text=f"{problem.text} {state}") for problem in node.problems]
-            statuses.append(replace(node, problems=tuple(problems)))
-        return statuses
+        return with_file_problems(nodes, self._placement(self.sites), self.draining, self.healed)
 
     def _site(self, member: str) -> Site:
         return self.sites.get(member, DEFAULT_SITE)
@@ -114,7 +88,7 @@ class MembersWithShares(OtherMembers):
     """The other nodes for ``bleepstore status``."""
 
     def __init__(self, client: Client, replicas: int) -> None:
-        """``replicas``: see :class:`NodeShares`."""
+        """Reach the nodes through ``client``. For ``replicas``, see :class:`NodeShares`."""
         super().__init__(client)
         self._replicas = replicas
 

@@ -12,7 +12,7 @@ class OnePieceBlob(StagedBlob):
     """A write that delays its first piece until ``publish``, if this piece is the whole blob."""
 
     def __init__(self, staged: StagedBlob, size: int | None) -> None:
-        """``size``: the expected number of bytes, if it is known."""
+        """Wrap a staged write. ``size``: the expected number of bytes, if it is known."""
         self.name = staged.name
         self._staged = staged
         self._size = size

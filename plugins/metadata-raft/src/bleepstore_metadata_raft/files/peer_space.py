@@ -1,4 +1,4 @@
-"""Remembers which other nodes have little room, so that writes pass them over without sending the file."""
+"""Remembers which other nodes have little space, so that writes pass them over without sending the file."""
 
 from __future__ import annotations
 
@@ -18,35 +18,36 @@ MAX_AGE = 1.0
 RETRY = 10.0
 """Seconds after which a full node of an earlier release gets a file again. It cannot be asked."""
 PLENTY = 16 * 1024**3
-"""A node with this many spare bytes is not asked again before it refuses a copy."""
+"""A node with this many available bytes is not asked again before it refuses a copy."""
 ANSWER_WAIT = 2.0
 """Seconds for which a write waits for the answers."""
 
 
 class PeerSpace:
-    """The spare bytes of other nodes, as one process knows them. A node that is not listed has room."""
+    """The available bytes of other nodes, as one process knows them. A node that is not listed has space."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._spare: dict[str, int] = {}
-        self._last: dict[str, int] = {}
-        """The spare bytes of each node, including its last room. See ``free_space``."""
+        self._available: dict[str, int] = {}
+        self._with_emergency: dict[str, int] = {}
+        """The available bytes of each node, including its emergency space. See ``free_space``."""
         self._expires: dict[str, float] = {}
         self._refused_at: dict[str, float] = {}
         self._answering: set[str] = set()
         """The nodes that have answered the last question."""
         self._asking: dict[str, asyncio.Task[None]] = {}
 
-    def fits(self, member: Member, size: int | None, *, is_last: bool = False) -> bool:
-        """Whether a node had room for a file when it was last asked. An old answer is renewed for later."""
-        if member.id not in self._spare:
+    def fits(self, member: Member, size: int | None, *, is_emergency: bool = False) -> bool:
+        """Whether a node had space for a file when it was last asked. An old answer is renewed for later."""
+        if member.id not in self._available:
             return True
         self._renew(member)
-        return (self._last if is_last else self._spare)[member.id] > (SMALL_FILE if size is None else size)
+        available = self._with_emergency if is_emergency else self._available
+        return available[member.id] > (SMALL_FILE if size is None else size)
 
     def note_refusal(self, member: Member) -> None:
-        """A node has refused a copy for lack of room."""
-        self._spare[member.id] = self._last[member.id] = 0
+        """Record that a node has refused a copy for lack of space."""
+        self._available[member.id] = self._with_emergency[member.id] = 0
         self._expires[member.id] = 0.0
         self._refused_at[member.id] = monotonic()
 
@@ -70,22 +71,24 @@ class PeerSpace:
 
     async def _ask(self, member: Member) -> None:
         try:
-            room = await self._client.ask(member, "GET", "/room")
-            spare, last = int(room["bytes"]), int(room["last"])
+            answer = await self._client.ask(member, "GET", "/room")
+            available = int(answer["bytes"])
+            with_emergency = int(answer["last"])
             self._answering.add(member.id)
         except OtherRelease:
-            spare = last = 0 if monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY else UNLIMITED
+            has_just_refused = monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY
+            available = with_emergency = 0 if has_just_refused else UNLIMITED
         except StorageFault:
-            spare = last = UNLIMITED  # a write will find that it does not answer
+            available = with_emergency = UNLIMITED  # a write will find that it does not answer
             self._answering.discard(member.id)
         finally:
             del self._asking[member.id]
         self._expires[member.id] = monotonic() + MAX_AGE
-        if spare < PLENTY:
-            self._spare[member.id] = spare
-            self._last[member.id] = last
+        if available < PLENTY:
+            self._available[member.id] = available
+            self._with_emergency[member.id] = with_emergency
         else:
-            self._spare.pop(member.id, None)
+            self._available.pop(member.id, None)
 
     async def stop(self) -> None:
         if tasks := list(self._asking.values()):

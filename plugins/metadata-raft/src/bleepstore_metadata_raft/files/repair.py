@@ -45,7 +45,7 @@ from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.slice_ranges import slice_ranges, stored_names
 from bleepstore_metadata_raft.files.spread_backend import SAMPLES, SpreadBackend
 from bleepstore_metadata_raft.files.substitutes import Substitutes
-from bleepstore_metadata_raft.files.surplus_copies import LettingGo
+from bleepstore_metadata_raft.files.surplus_copies import SurplusDeletion
 
 BATCH = 10_000
 """Blobs that are fetched or deleted together. A batch never scans the metadata: see ``slice_ranges``."""
@@ -80,7 +80,7 @@ class Repair:
         """The blobs that this round could not mend."""
         self.count = CopyCount()
         """The differences that exist now, as far as the rounds know."""
-        self.fetched = self.let_go = self.failed = 0
+        self.fetched = self.deleted = self.failed = 0
         """Results of the last round: numbers of blobs."""
 
     async def round(self, counted: Callable[[], None] = lambda: None, *, dead: Collection[str] = ()) -> None:
@@ -93,7 +93,7 @@ class Repair:
         failed_before = self.failed
         is_repeated, self._layout = self._layout == membership.layout, membership.layout
         self._logs_faults = not (is_repeated and failed_before)
-        self.fetched = self.let_go = self.failed = 0
+        self.fetched = self.deleted = self.failed = 0
         if membership.me.id not in {member.id for member in membership.members}:
             return  # this node has not joined yet, or was removed
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
@@ -118,11 +118,11 @@ class Repair:
             log.info("repair: sent %d blobs to other nodes, because this node has no room for them", created)
             for member in membership.others:  # their copies may be surplus now
                 self._backend.copies.notes.remind(member.id)
-        if self.fetched or self.let_go or self.failed != failed_before:
+        if self.fetched or self.deleted or self.failed != failed_before:
             log.info(
                 "repair: fetched %d blobs, deleted %d that belong on other nodes, could not fetch %d",
                 self.fetched,
-                self.let_go,
+                self.deleted,
                 self.failed,
             )
 
@@ -136,7 +136,7 @@ class Repair:
         seen = set[str]()
         async for blob in self._metadata.blobs(endings):
             is_here = blob.name in names
-            is_holder = self._backend.copies.keeps(blob.name)
+            is_holder = self._backend.copies.is_holder(blob.name)
             if blob.name in seen or not (is_here or is_holder):
                 continue
             seen.add(blob.name)
@@ -164,7 +164,11 @@ class Repair:
     ) -> None:
         has_all_disks = not await self._backend.missing_disks()
         async for blob in in_turns(blobs):
-            if has_all_disks and copies[blob.name] and not await self._backend.copies.room.fits(blob.size):
+            if (
+                has_all_disks
+                and copies[blob.name]
+                and not await self._backend.copies.free_space.fits(blob.size)
+            ):
                 count.add_passed_over(blob.size)
             else:
                 count.missing += 1
@@ -254,7 +258,7 @@ class Repair:
 
     async def _fetch_one(self, blob: Blob, copies: int) -> bool:
         """Returns False if another node has the blob, and this node has no room for it."""
-        if copies and not await self._backend.copies.room.fits(blob.size):
+        if copies and not await self._backend.copies.free_space.fits(blob.size):
             return False
         has_too_few = copies < self._backend.copies.replicas
         rest = self._rest
@@ -291,14 +295,14 @@ class Repair:
         result = await self.delete_surplus(blobs, self._search)
         is_draining = self._backend.membership.me.id in self._backend.membership.draining
         done = result.deleted + (0 if is_draining else result.substitutes)
-        self.let_go += result.deleted
+        self.deleted += result.deleted
         self._rest.surplus += len(blobs) - done
         self.count.surplus = max(self.count.surplus - done, self._rest.surplus)
 
-    async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> LettingGo:
+    async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> SurplusDeletion:
         """Delete the copies that other nodes make unnecessary, also outside of a round."""
         async with self._deleting:
-            surplus_copies = LettingGo(self._backend, search, blobs)
+            surplus_copies = SurplusDeletion(self._backend, search, blobs)
             await surplus_copies.run()
         return surplus_copies
 

@@ -35,10 +35,14 @@ IDLE_INTERVAL = 24 * 60 * 60.0
 """Seconds between two rounds if there is nothing to repair."""
 DELAYS = (2.0, 10.0)
 """Seconds before a round is repeated. The delay grows while rounds mend nothing."""
-REST, MAX_REST = 4, 60.0
-"""A delay is at least this many times as long as the last count, up to these seconds."""
-WAITING_DELAY, WAITING_REST = 60.0, 20
-"""The minimum delay while the node waits for room or a disk: in seconds, and in times of the last count."""
+REST = 4
+"""A delay is at least this many times as long as the last count took."""
+MAX_REST = 60.0
+"""Maximum seconds that :data:`REST` can require."""
+WAITING_DELAY = 60.0
+"""Minimum seconds between two rounds while the node waits for free space or a disk."""
+WAITING_REST = 20
+"""In that state, a delay is also at least this many times as long as the last count took."""
 POLL_INTERVAL = 1.0
 """Seconds between two looks at the notes of the other processes."""
 
@@ -70,7 +74,7 @@ class RepairSchedule:
         self._shared: Sequence[Measure] | None = None
         self._disks: dict[str, bool] = {}
         """Whether each disk that may have files was missing at the last look, by path."""
-        self._has_room = False
+        self._has_space = False
         """Whether there is room again for files that were passed over."""
 
     @property
@@ -85,7 +89,7 @@ class RepairSchedule:
             return False
         if self.missing_disks:
             return bool(count.missing)
-        return bool(count.passed_over) and not (count.missing or count.fault or self._has_room)
+        return bool(count.passed_over) and not (count.missing or count.fault or self._has_space)
 
     @property
     def _causes(self) -> object:
@@ -142,9 +146,11 @@ class RepairSchedule:
             for member in self._membership.others:
                 self.backend.copies.notes.owe(member.id, has_too_few=False)
         count = self.repair.count
-        room = self.backend.copies.room
-        self._has_room = bool(count.passed_over) and await room.fits(count.smallest + room.kept // 8)
-        if self._has_room:
+        free_space = self.backend.copies.free_space
+        self._has_space = bool(count.passed_over) and await free_space.fits(
+            count.smallest + free_space.kept // 8
+        )
+        if self._has_space:
             self._wake.set()
 
     async def run(self) -> None:
@@ -175,7 +181,7 @@ class RepairSchedule:
             layout, seconds = self._membership.layout, await self._round()
             ended = monotonic()
             rest = min(REST * seconds, MAX_REST)
-            has_mended = self._is_due or repair.fetched or repair.let_go
+            has_mended = self._is_due or repair.fetched or repair.deleted
             delay = DELAYS[0] if has_mended else min(2 * delay, DELAYS[1])
             while layout == self._membership.layout:
                 self._wake.clear()
@@ -213,7 +219,7 @@ class RepairSchedule:
         self.is_idle, failed_before = False, self.repair.failed
         await self.repair.round(counted, dead=self.healing.replaced)
         self.is_idle = True
-        self._has_room = False
+        self._has_space = False
         if self.stalled_since is None or self.repair.failed < failed_before or not self.repair.failed:
             self.stalled_since = monotonic() if self.repair.failed else None
         if self.repair.fetched:  # substitutes do not ask a full holder again

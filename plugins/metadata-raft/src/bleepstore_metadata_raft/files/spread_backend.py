@@ -52,7 +52,7 @@ class SpreadBackend(ForwardingBackend):
         disk: StorageBackend,
         client: Client,
         notes: CopyNotes,
-        room: FreeSpace,
+        free_space: FreeSpace,
         *,
         replicas: int,
         sync: int,
@@ -61,7 +61,7 @@ class SpreadBackend(ForwardingBackend):
         super().__init__(disk)
         self.membership = client.membership
         self.client = client
-        self.copies = Copies(disk, client, notes, room, replicas=replicas, sync=sync)
+        self.copies = Copies(disk, client, notes, free_space, replicas=replicas, sync=sync)
         """The copies on other nodes."""
         self._abandoned: set[str] = set()
         self._being_replaced: set[str] = set()
@@ -266,25 +266,25 @@ class SpreadBackend(ForwardingBackend):
         label: bytes | None = None,
         size: int | None = None,
         *,
-        is_last: bool = False,
+        is_emergency: bool = False,
         is_healing: bool = False,
     ) -> None:
         """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
         target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
         async with self.locked(name):
-            claim = await self.copies.room.claim(size, is_last=is_last, is_healing=is_healing)
+            claim = await self.copies.free_space.claim(size, is_emergency=is_emergency, is_healing=is_healing)
             if claim is None:
-                raise self.copies.no_room()
+                raise self.copies.out_of_space()
             try:
                 staged = await self.backend.stage(name, size=size, target=target)
                 is_stored = await self._store(OnePieceBlob(staged, size), pieces, claim)
             except OutOfSpace:
-                self.copies.room.note_refusal()
+                self.copies.free_space.note_refusal()
                 raise
             finally:
                 claim.release()
         if not is_stored:
-            raise self.copies.no_room()
+            raise self.copies.out_of_space()
 
     async def _store(self, staged: StagedBlob, pieces: AsyncIterable[bytes], claim: Claim) -> bool:
         """Write a copy on this node. Returns ``False`` if the disk space runs out before the last piece."""

@@ -1,10 +1,26 @@
-"""A write to several nodes. The copies are sent while the client sends the data.
+"""Writes one blob to several nodes, and decides when it has enough copies to be acknowledged.
 
-The slowest node determines the speed, and only one piece is held in memory. If a node fails or is full, the
-write continues without it, also if it is this node. When the file is complete on one node, it is sent to the
-next nodes in order, until there are enough copies in enough zones. If a holder has no copy in the end, this
-is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``free_space``), and
-then the nodes that are out of service.
+The *holders* of a blob are the ``storage.replicas`` nodes that should keep it (``placement``). A copy on
+another node, in place of a holder's, is a *substitute*. A node is *in service* while it keeps up with the
+cluster's log. A *zone* is a group of nodes that may fail together.
+
+1. ``begin`` chooses the nodes.
+2. ``write`` passes each piece to all of them while the client sends it. The slowest node determines the
+   speed, and only one piece is in memory. If a node fails or is full, even this one, the write goes on
+   without it.
+3. ``publish`` returns when ``storage.sync`` copies are durable, or one on each member if there are fewer
+   members. They must be in different zones, as far as these have a node that can take one. If copies have
+   failed, it sends the complete file to the next nodes.
+4. The caller commits the metadata and calls ``settle``. Further copies are finished in the background, and
+   each holder without a copy is noted for ``repair``. Or the caller gives up, and ``discard`` deletes all
+   copies.
+
+Before a write is refused, it tries the *emergency space* that full nodes keep free (``free_space``), and then
+the nodes that are out of service. It fails with OutOfSpace if so many members are full that the others could
+not store enough copies, and otherwise with Unavailable.
+
+If this node writes only for other nodes, its own copy is a *spare*. It is the source for replacing a failed
+copy, and counts only if the other nodes in service cannot provide enough.
 """
 
 from __future__ import annotations
@@ -41,15 +57,15 @@ class SpreadBlob(StagedBlob):
         self._staged: StagedBlob | None = None
         """This node's copy, while there is one."""
         self._claim: Claim | None = None
-        self._is_last = False
-        """Whether too few nodes have room, so that the write may use their last room."""
+        self._is_emergency = False
+        """Whether too few nodes have room, so that the write may use their emergency space."""
         self._own_fault: StorageFault | None = None
         self._begun: list[Copy] = []
         self._full: set[str] = set()
         """The other members that were passed over without an attempt."""
         self._finishing: set[asyncio.Task[bool]] = set()
         self._layout = copies.membership.layout
-        self._passes_on = copies.passes_on(name)
+        self._writes_for_others = copies.writes_for_others(name)
         self._spare = 0
         """1 if this node has a copy for other holders. It counts only if too many other nodes fail."""
         self._blob: Blob | None = None
@@ -58,12 +74,12 @@ class SpreadBlob(StagedBlob):
     async def begin(self, target: Target | None) -> None:
         """Choose the nodes. Raises OutOfSpace if too few have room, and Unavailable. Then call discard."""
         copies = self._copies
-        self._claim = await copies.room.claim(self._size)
+        self._claim = await copies.free_space.claim(self._size)
         if self._claim is None and len(await self._asked_candidates()) < copies.needed:
-            self._is_last = True
-            self._claim = await copies.room.claim(self._size, is_last=True)
+            self._is_emergency = True
+            self._claim = await copies.free_space.claim(self._size, is_emergency=True)
         if self._claim is None:
-            await self._pass_over_own(copies.no_room())
+            await self._pass_over_own(copies.out_of_space())
         else:
             try:
                 self._staged = await self._stage_own(target)
@@ -75,18 +91,18 @@ class SpreadBlob(StagedBlob):
         if not is_here or len(members) + 1 < copies.needed:
             members = await self._asked_candidates()
         if len(members) + is_here < copies.needed:
-            members = self._last_candidates()
+            members = self._emergency_candidates()
         if len(members) + is_here < copies.needed:
             members += await self._reserves(copies.needed - is_here - len(members))
         if len(members) + is_here < copies.needed:
             raise self._shortage()
-        if is_here and self._passes_on and self._full:  # this node may be the best substitute
+        if is_here and self._writes_for_others and self._full:  # this node may be the best substitute
             me = copies.membership.me.id
             best = copies.preferred(self.name, {me, *(member.id for member in members)})[: copies.replicas]
-            self._passes_on = copies.is_leaving or me not in best
-        wanted = copies.replicas - (is_here and not self._passes_on)
+            self._writes_for_others = copies.is_leaving or me not in best
+        wanted = copies.replicas - (is_here and not self._writes_for_others)
         self._begun = [self._new_copy(member, self._size) for member in members[:wanted]]
-        self._spare = int(is_here and self._passes_on and len(self._begun) >= copies.needed)
+        self._spare = int(is_here and self._writes_for_others and len(self._begun) >= copies.needed)
 
     async def _stage_own(self, target: Target | None) -> StagedBlob:
         staged = await self._copies.disk.stage(self.name, size=self._size, target=target)
@@ -96,8 +112,8 @@ class SpreadBlob(StagedBlob):
 
     def _new_copy(self, member: Member, size: int | None) -> Copy:
         # If a file of unknown size outgrows the room of all nodes, it cannot be sent again from here.
-        is_last = self._is_last or (size is None and self._own_fault is not None)
-        return self._copies.new(member, self.name, size, self._label, is_last=is_last)
+        is_emergency = self._is_emergency or (size is None and self._own_fault is not None)
+        return self._copies.new(member, self.name, size, self._label, is_emergency=is_emergency)
 
     def _candidates(self) -> list[Member]:
         """The members in service that were not tried and have room, the best first."""
@@ -106,21 +122,26 @@ class SpreadBlob(StagedBlob):
         size = self._size if self._blob is None else self._blob.size
         untried = [member for member in copies.in_service(self.name) if member.id not in tried]
         fits = copies.peer_space.fits
-        self._full = {member.id for member in untried if not fits(member, size, is_last=self._is_last)}
+        self._full = {
+            member.id for member in untried if not fits(member, size, is_emergency=self._is_emergency)
+        }
         usable = {member.id: member for member in untried if member.id not in self._full}
         having = [copy.member.id for copy in self._begun if copy.fault is None]
-        if self._own_fault is None and not self._passes_on:
+        if self._own_fault is None and not self._writes_for_others:
             having.append(copies.membership.me.id)
         best = [usable[id] for id in copies.preferred(self.name, usable, having)]
-        return sorted(best, key=lambda member: not fits(member, size)) if self._is_last else best
+        return sorted(best, key=lambda member: not fits(member, size)) if self._is_emergency else best
 
     async def _asked_candidates(self) -> list[Member]:
         await self._copies.peer_space.ask(self._copies.in_service(self.name))
         return self._candidates()
 
-    def _last_candidates(self) -> list[Member]:
-        """The candidates if the last room is used. Members that have refused a copy get another attempt."""
-        self._is_last = True
+    def _emergency_candidates(self) -> list[Member]:
+        """Allow the emergency space, and return the candidates.
+
+        Members that were too full for their copy get another attempt.
+        """
+        self._is_emergency = True
         refused = [copy for copy in self._begun if isinstance(copy.fault, OutOfSpace)]
         for copy in refused:
             copy.close()
@@ -134,13 +155,15 @@ class SpreadBlob(StagedBlob):
         size = self._size if self._blob is None else self._blob.size
         answering = await copies.reserves(wanted)
         fits = copies.peer_space.fits
-        self._full |= {member.id for member in answering if not fits(member, size, is_last=self._is_last)}
+        self._full |= {
+            member.id for member in answering if not fits(member, size, is_emergency=self._is_emergency)
+        }
         usable = {member.id: member for member in answering if member.id not in tried | self._full}
         best = [usable[id] for id in copies.preferred(self.name, usable)]
         return sorted(best, key=lambda member: not fits(member, size))
 
     @property
-    def _without_room(self) -> set[str]:
+    def _full_members(self) -> set[str]:
         refused = {copy.member.id for copy in self._begun if isinstance(copy.fault, OutOfSpace)}
         is_full = isinstance(self._own_fault, OutOfSpace)
         return self._full | refused | ({self._copies.membership.me.id} if is_full else set())
@@ -148,7 +171,7 @@ class SpreadBlob(StagedBlob):
     def _shortage(self) -> StorageFault:
         """The error for a write with too few copies."""
         copies = self._copies
-        full = sorted(self._without_room)
+        full = sorted(self._full_members)
         if len(copies.membership.members) - len(full) < copies.needed:
             cause = f"storage.sync: needs {copies.needed} copies, and these nodes are full: {', '.join(full)}"
             fault = OutOfSpace(cause)
@@ -160,7 +183,7 @@ class SpreadBlob(StagedBlob):
 
     async def _own_disk_failed(self, fault: StorageFault) -> None:
         if isinstance(fault, OutOfSpace):
-            self._copies.room.note_refusal()
+            self._copies.free_space.note_refusal()
         await self._pass_over_own(fault)
 
     async def _pass_over_own(self, fault: StorageFault) -> None:
@@ -182,7 +205,9 @@ class SpreadBlob(StagedBlob):
         data = bytes(data)
         if self._staged is not None and self._claim is not None:
             try:
-                if await self._claim.use(len(data)) or await self._use_last_room(self._claim, len(data)):
+                if await self._claim.use(len(data)) or await self._use_emergency_space(
+                    self._claim, len(data)
+                ):
                     await self._staged.write(data)
                 else:
                     await self._hand_over(self._staged)
@@ -194,17 +219,17 @@ class SpreadBlob(StagedBlob):
         if self._staged is None and all(copy.fault for copy in self._begun):
             raise self._shortage()
 
-    async def _use_last_room(self, claim: Claim, size: int) -> bool:
+    async def _use_emergency_space(self, claim: Claim, size: int) -> bool:
         """Whether a piece may be written here after all, because too few other nodes can take the file."""
         running = sum(copy.fault is None for copy in self._begun)
-        if claim.is_last or running + len(await self._asked_candidates()) >= self._copies.needed:
+        if claim.is_emergency or running + len(await self._asked_candidates()) >= self._copies.needed:
             return False
-        claim.is_last = True
+        claim.is_emergency = True
         return await claim.use(size)
 
     async def _hand_over(self, staged: StagedBlob) -> None:
         """The room is used up. Send the bytes so far to another node, which then also gets the rest."""
-        self._own_fault = self._copies.no_room()
+        self._own_fault = self._copies.out_of_space()
         for member in (await self._asked_candidates())[:1]:
             reader = await self._copies.disk.open(await staged.publish())
             self._begun.append(copy := self._new_copy(member, self._size))
@@ -223,10 +248,10 @@ class SpreadBlob(StagedBlob):
             missing -= sum(task.result() for task in done)
         if missing > 0:
             missing -= await self._send_on(blob, self._candidates(), missing)
-        if missing > self._spare and self._without_room:
+        if missing > self._spare and self._full_members:
             missing -= await self._send_on(blob, await self._asked_candidates(), missing)
-        if missing > self._spare and self._without_room:
-            missing -= await self._send_on(blob, self._last_candidates(), missing - self._spare)
+        if missing > self._spare and self._full_members:
+            missing -= await self._send_on(blob, self._emergency_candidates(), missing - self._spare)
         if missing > self._spare:
             wanted = missing - self._spare
             missing -= await self._send_on(blob, await self._reserves(wanted), wanted)
@@ -277,7 +302,7 @@ class SpreadBlob(StagedBlob):
         zones = {zone_of(id, sites) for id in self._durable(with_spare=with_spare)}
         if len(zones) >= self._copies.needed:
             return False
-        able = {member.id for member in self._copies.in_service(self.name)} - self._without_room
+        able = {member.id for member in self._copies.in_service(self.name)} - self._full_members
         return any(zone_of(id, sites) not in zones for id in able - self._copies.membership.draining)
 
     async def _reach_zones(self, blob: Blob) -> None:
@@ -312,7 +337,7 @@ class SpreadBlob(StagedBlob):
 
     @property
     def _needs_substitutes(self) -> bool:
-        if self._own_fault is None and not self._without_room:
+        if self._own_fault is None and not self._full_members:
             return False
         return len(self._durable(with_spare=True)) < self._copies.replicas
 
@@ -344,7 +369,7 @@ class SpreadBlob(StagedBlob):
         for holder in holders:
             if holder in durable:
                 continue
-            if has_enough and holder in self._without_room:
+            if has_enough and holder in self._full_members:
                 copies.notes.remind(holder)
             else:
                 copies.notes.owe(holder, has_too_few=has_too_few)

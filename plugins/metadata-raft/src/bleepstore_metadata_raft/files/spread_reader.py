@@ -24,7 +24,7 @@ class RemoteReader(BlobReader):
 
     @classmethod
     async def open(cls, client: Client, member: Member, blob: Blob, start: int, end: int) -> RemoteReader:
-        """Raises StorageFault, and BlobMissing if the node has no copy."""
+        """Open a range of a member's copy. Raises StorageFault, and BlobMissing if the node has no copy."""
         span = urlencode({"size": blob.size, "start": start, "length": end - start})
         call = await client.call(member, "GET", f"/blobs/{checked_name(blob.name, BlobMissing)}?{span}")
         try:
@@ -56,7 +56,7 @@ class SpreadReader(BlobReader):
         elsewhere: Elsewhere,
         failed_here: Callable[[StorageFault, Blob], None],
     ) -> None:
-        """``failed_here`` is called if this node's own copy has a fault."""
+        """Begin with ``reader``. ``failed_here`` is called if this node's own copy has a fault."""
         self._elsewhere = elsewhere
         self._failed_here = failed_here
         self._blob = blob

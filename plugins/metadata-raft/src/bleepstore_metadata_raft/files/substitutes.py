@@ -111,9 +111,9 @@ class Substitutes:
     async def _ask_for_space(self, member: Member) -> int | None:
         """The bytes that a member offers for healing. ``None``: it does not answer."""
         try:
-            room = await self._client.ask(member, "GET", "/room")
+            answer = await self._client.ask(member, "GET", "/room")
         except StorageFault:
             self._search.silent.add(member.id)
             return None
-        self._healing_space[member.id] = room.get("healing", 0)
+        self._healing_space[member.id] = answer.get("healing", 0)
         return self._healing_space[member.id]

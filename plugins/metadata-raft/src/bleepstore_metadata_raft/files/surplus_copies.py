@@ -12,7 +12,7 @@ from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.membership import Member
 
 
-class LettingGo:
+class SurplusDeletion:
     """One batch of copies."""
 
     def __init__(self, backend: SpreadBackend, search: CopySearch, blobs: Sequence[Blob]) -> None:
@@ -47,7 +47,9 @@ class LettingGo:
                 if self._is_needed(blob.name):
                     # A better substitute promises nothing during its own round. The next round asks again.
                     self.substitutes += self._is_needed(blob.name, having[blob.name])
-                elif self._search.layout == backend.membership.layout and not self._copies.keeps(blob.name):
+                elif self._search.layout == backend.membership.layout and not self._copies.is_holder(
+                    blob.name
+                ):
                     await self._delete(blob)
         finally:
             backend.being_deleted -= self._promised.keys()
@@ -67,9 +69,9 @@ class LettingGo:
         held = await self._ask(member, its)
         lacking = [blob for blob in its if blob.name not in held]
         if lacking and member.id not in self._search.silent:
-            rooms = self._copies.peer_space
-            await rooms.ask((member,))
-            lacking = [blob for blob in lacking if rooms.fits(member, blob.size)]
+            peer_space = self._copies.peer_space
+            await peer_space.ask((member,))
+            lacking = [blob for blob in lacking if peer_space.fits(member, blob.size)]
             if lacking or self._copies.is_leaving:
                 with contextlib.suppress(StorageFault):
                     await self._backend.client.ask(member, "POST", "/recount?later=1")

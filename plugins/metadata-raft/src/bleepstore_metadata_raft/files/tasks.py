@@ -46,8 +46,8 @@ def wrapper(settings: Settings) -> StorageWrapper:
         database = settings.sections["metadata.raft"].path
         notes = CopyNotes(Path(f"{database}-copies"))
         cluster: ClusterSettings = settings.sections["cluster"]
-        room = FreeSpace(storage, notes.folder.parent, cluster.log_bytes)
-        return SpreadBackend(storage, metadata.client, notes, room, replicas=replicas, sync=sync)
+        free_space = FreeSpace(storage, notes.folder.parent, cluster.log_bytes)
+        return SpreadBackend(storage, metadata.client, notes, free_space, replicas=replicas, sync=sync)
 
     return wrap
 

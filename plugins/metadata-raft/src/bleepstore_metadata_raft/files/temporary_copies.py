@@ -22,7 +22,7 @@ REPORT = 500
 log = logging.getLogger("bleepstore.raft")
 
 
-class SurplusCopies:
+class SurplusReporter:
     """The copies that this process has not reported yet."""
 
     def __init__(self, client: Client) -> None:

@@ -1,7 +1,7 @@
 """Records the writes of this node that have no copy on it, and so are not in the journal of its disk.
 
 Each has an empty file with the name of the blob, which the writing process locks. Like the journal, the files
-are not synced: after a power failure, ``repair`` finds the copies of an unfinished write as strangers.
+are not synced: after a power failure, ``repair`` treats the copies of an unfinished write as unknown files.
 """
 
 from __future__ import annotations

@@ -39,8 +39,10 @@ CONNECT_TIMEOUT = 2.0
 """Seconds in which a node must accept a connection."""
 PROGRESS_TIMEOUT = 10.0
 """Seconds in which a node must receive or send some data. It may have to sync a large file first."""
-LEFT_TIMEOUT, LOOK_INTERVAL = 4.0, 1.0
-"""The progress timeout for a member that has left service and may hang, and seconds between two checks."""
+LEFT_TIMEOUT = 4.0
+"""The progress timeout for a member that has left service and may hang."""
+LOOK_INTERVAL = 1.0
+"""Seconds between two checks of the progress timeouts."""
 IDLE = 16
 """Maximum number of idle connections to a node."""
 ANSWER = 16 * 1024 * 1024
@@ -177,17 +179,17 @@ class Call:
             "x-bleepstore-stamp": stamp,
             "x-bleepstore-signature": self._signature.of_request(),
         }
-        self._sealed: Frames | None = None
+        self._request_frames: Frames | None = None
         if body:
-            self._sealed = self._signature.request_body(algorithm)
+            self._request_frames = self._signature.request_body(algorithm)
             headers["transfer-encoding"] = "chunked"
         connection.send_head(f"{method} {path} HTTP/1.1", headers)
 
     async def write(self, data: Buffer) -> None:
         """Send a part of the body. Waits if the node is slower. The buffer may be reused after return."""
-        assert self._sealed is not None
+        assert self._request_frames is not None
         connection = self._own_connection()
-        for head, piece in self._sealed.seal(bytes(data)):
+        for head, piece in self._request_frames.sign(bytes(data)):
             if not connection.is_open:
                 raise self._lost(connection.fault or CLOSED)
             connection.send_frame(head, piece)
@@ -198,8 +200,8 @@ class Call:
     async def answer(self) -> None:
         """End the body, and wait for the head of the reply. Raises the fault in the reply."""
         connection = self._own_connection()
-        if self._sealed is not None:
-            connection.send_frame(self._sealed.end())
+        if self._request_frames is not None:
+            connection.send_frame(self._request_frames.end())
             connection.end_body()
         reply = connection.message
         while not reply.has_head:

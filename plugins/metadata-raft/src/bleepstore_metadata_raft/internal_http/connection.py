@@ -142,7 +142,7 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
         return piece
 
     def expect_next_message(self) -> None:
-        """Call this when the message is complete and all its pieces are taken."""
+        """Begin a new message. Call this when the message is complete and all its pieces are taken."""
         self.message = Message()
 
     def _parse(self, data: memoryview) -> None:
@@ -186,7 +186,10 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
             self._flush()
 
     async def share_loop(self) -> None:
-        """Call this between frames. A cached file for a fast node never waits, and would delay heartbeats."""
+        """Let other tasks run if many bytes were sent.
+
+        Call this between frames. A cached file for a fast node never waits, and would delay heartbeats.
+        """
         if self._sent_in_turn >= BYTES_PER_TURN:
             self._sent_in_turn = 0
             await asyncio.sleep(0)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from bleepstore.storage import BackendFailed, BlobMissing, Damaged, OutOfSpace, StorageFault, Unavailable
 
-REFUSAL, SECRET = "x-bleepstore-refusal", "secret"
-"""Header of the reply to an unauthenticated request, and its value if the nodes have different secrets."""
+REFUSAL = "x-bleepstore-refusal"
+"""Header of the reply to an unauthenticated request."""
+SECRET = "secret"  # noqa: S105
+"""The value of that header if the nodes have different secrets."""
 
 
 class OtherSecret(Unavailable):

@@ -288,8 +288,11 @@ async def _send_answer(connection: ServerConnection, frames: Frames, answer: Ans
 
 
 async def _send_piece(connection: ServerConnection, frames: Frames, piece: bytes) -> None:
-    """Waits if the other node is slower. Raises Unavailable if it has closed the connection."""
-    for head, data in frames.seal(piece):
+    """Send a piece of the reply.
+
+    Waits if the other node is slower. Raises Unavailable if it has closed the connection.
+    """
+    for head, data in frames.sign(piece):
         connection.send_frame(head, data)
         await connection.share_loop()
         while connection.is_congested and connection.is_open:

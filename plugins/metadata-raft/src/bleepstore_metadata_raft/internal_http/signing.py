@@ -58,7 +58,7 @@ class Signature:
     """The key of one request. Sender and receiver can both compute it."""
 
     def __init__(self, secret: bytes, method: str, path: str, sender: str, receiver: str, stamp: str) -> None:
-        """``stamp``: time and nonce from :func:`new_stamp`."""
+        """Derive the key of one request. ``stamp``: time and nonce from :func:`new_stamp`."""
         self._key = _mac(secret, "\n".join((method, path, sender, receiver, stamp)).encode())
 
     def of_request(self) -> str:
@@ -123,10 +123,10 @@ class Stamps:
 
 
 class Frames:
-    """A body as signed frames. The sender uses :meth:`seal`, the receiver :meth:`open`."""
+    """A body as signed frames. The sender uses :meth:`sign`, the receiver :meth:`open`."""
 
     def __init__(self, key: bytes, algorithm: Algorithm) -> None:
-        """``key``: 32 bytes."""
+        """Begin a body that is signed with a key of 32 bytes."""
         self._key = key
         self._algorithm = algorithm
         self._number = 0
@@ -148,7 +148,7 @@ class Frames:
         mac.update(data)
         return mac.digest()
 
-    def seal(self, data: bytes) -> Iterator[tuple[bytes, memoryview]]:
+    def sign(self, data: bytes) -> Iterator[tuple[bytes, memoryview]]:
         """The frames for some data, each as its head and its part of the data."""
         view = memoryview(data)
         for at in range(0, len(view), FRAME):

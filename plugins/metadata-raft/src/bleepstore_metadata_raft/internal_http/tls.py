@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 import ssl
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from bleepstore.exchange import Services
@@ -19,15 +19,22 @@ from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError
 
+from bleepstore_metadata_raft.log import Log
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
-from bleepstore_metadata_raft.tls_problems import PLAIN_LOG, is_log_exposed, log_tls_problems
 
 NO_FILES = "cluster.tls.log: needs a certificate; set cluster.tls.certificate and cluster.tls.key"
 ENCRYPTED_DSN = re.compile(r"[?&]sslmode=(require|verify-ca|verify-full)(&|$)")
+PLAIN_LOG = (
+    "does not cover the log, so keys, small objects and the log's password cross the network in plain text"
+)
+SWITCH = (
+    "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the password "
+    "of the log derives from it. Then start all nodes. A node refuses a certificate that the log cannot use."
+)
 
 
 def check_tls(cluster: ClusterSettings) -> None:
-    """Raises ConfigError if the node could not keep the promise of ``cluster.tls.log``."""
+    """Check that the node can encrypt the log if ``cluster.tls.log`` is set. Raises ConfigError."""
     tls = cluster.tls
     if not tls.log:
         return
@@ -50,7 +57,7 @@ def check_tls(cluster: ClusterSettings) -> None:
 
 def tls_warnings(cluster: ClusterSettings) -> Sequence[str]:
     """The warnings of ``serve`` and ``config check``."""
-    if not is_log_exposed(cluster):
+    if not _is_log_exposed(cluster):
         return ()
     return (f"cluster.tls: {PLAIN_LOG}; on all nodes at once, set cluster.tls.log and a new cluster.secret",)
 
@@ -82,7 +89,7 @@ def certificate_check(certificate: Path) -> ProblemCheck:
 
     async def run(services: Services) -> Iterable[Problem]:
         ending = loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
-        return (*ending, *log_tls_problems(services))
+        return (*ending, *_log_tls_problems(services))
 
     return ProblemCheck(name="certificate of the cluster", run=run)
 
@@ -100,3 +107,35 @@ def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
     except UnusableFile as error:
         raise ConfigError(f"cluster.tls.certificate: {error}") from error
     return context
+
+
+def _is_log_exposed(cluster: ClusterSettings) -> bool:
+    """Whether the nodes use TLS, but their NATS servers do not."""
+    return cluster.tls.certificate is not None and cluster.log == "nats" and not cluster.tls.log
+
+
+def _log_tls_problems(services: Services) -> Iterator[Problem]:
+    """The problems of a node with ``cluster.tls``."""
+    cluster: ClusterSettings = services.settings.sections["cluster"]
+    if _is_log_exposed(cluster):
+        text = f"`cluster.tls` {PLAIN_LOG}."
+        yield Problem(kind="log-not-encrypted", severity="warning", text=text, remedy=SWITCH)
+    log: Log | None = getattr(services.metadata, "log", None)  # a read-only store has none
+    if log is not None and (servers := log.servers_with_other_tls):
+        own, other = ("uses", "do not") if cluster.tls.log else ("does not use", "do")
+        yield Problem(
+            kind="log-tls-differs",
+            severity="critical",
+            text=f"This node {own} `cluster.tls.log`, and the log servers at {', '.join(servers)} {other}. "
+            "It cannot share the log with them.",
+            remedy=SWITCH,
+        )
+    if log is not None and (names := log.unresolved_names):
+        yield Problem(
+            kind="log-name-unknown",
+            severity="critical",
+            text=f"This node cannot resolve {', '.join(names)}. The certificates of other nodes have only "
+            "these names for them, so the log server of this node cannot connect to theirs.",
+            remedy="Add the names to DNS or to the hosts file of each node. Or add the addresses of the "
+            "nodes to the certificates, and restart the nodes.",
+        )
