@@ -1,4 +1,16 @@
-"""Follows the log: applies its entries, or copies the database of another node if that is not possible."""
+"""Keeps the database of this node up to date with the cluster's log.
+
+The follower reads the entries of the log in order, and applies them to the *replica*, which is this node's
+database. It applies entries only while ``log_check`` confirms that the log continues this node's history. It
+never skips an entry that fails:
+
+- If the disk is full or the database is busy, it tries again until it succeeds.
+- If the database is damaged, or the log lacks entries that the node needs, it replaces the whole database
+  with a *copy* of another node's. It waits until it gets a copy that is not older than its own database.
+- Any other error stops the node.
+
+A new node also takes a copy if it lacks many entries, because that is faster.
+"""
 
 from __future__ import annotations
 
@@ -39,39 +51,43 @@ log = logging.getLogger("bleepstore.cluster")
 
 
 def _is_short(entry: Entry) -> bool:
-    """Whether the loop applies it. In a thread, each seal would wait for the interpreter lock."""
-    commands = (one.command if isinstance(one, StoreTaskCommand) else one for one in entry.commands)
-    return all(command.is_short for command in commands)
+    """Whether an entry is applied on the event loop, because all its commands are quick."""
+    # In a thread, the checksum of each row would wait for the interpreter lock.
+    for command in entry.commands:
+        bare = command.command if isinstance(command, StoreTaskCommand) else command
+        if not bare.is_short:
+            return False
+    return True
 
 
 class FetchCopy(Protocol):
     """Copies the database of another node."""
 
     def __call__(self, *, wait: bool) -> Awaitable[Path]:
-        """``wait``: wait until a node provides a copy. Otherwise raises Unavailable."""
+        """Return the path of the copy. If no node provides one now, ``wait`` or raise Unavailable."""
 
 
 class Listener(Protocol):
-    """The writer of the node."""
+    """The part of the node's writer that the follower calls."""
 
     def decode(self, data: bytes) -> Entry:
-        """Raises Undecodable."""
+        """Decode an entry. Raises Undecodable."""
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
-        """Called after these entries of the log were applied."""
+        """Handle entries of the log that were just applied."""
 
     def database_replaced(self) -> None:
-        """The database has changed without entries."""
+        """Handle a change of the database that no entry has caused."""
 
     def copy_ended(self) -> None:
-        """A copy that was fetched is in use now, or was discarded."""
+        """Record that a fetched copy is in use now, or was discarded."""
 
     def fail(self, error: Exception) -> None:
-        """The node cannot follow the log any more."""
+        """Stop the node, because it cannot follow the log any more."""
 
 
 class Follower:
-    """The only one that changes the database of a node."""
+    """Makes all changes to the database of a node, one at a time."""
 
     def __init__(
         self,
@@ -84,9 +100,10 @@ class Follower:
         fetch: FetchCopy,
         free_disk_space: Callable[[], Awaitable[None]],
     ) -> None:
-        """``free_disk_space``: frees space on a full disk."""
+        """Prepare to follow the log ``replicated``. ``free_disk_space`` is called if the disk is full."""
         self._connection = connection
-        self._path = Path(connection.execute("PRAGMA database_list").fetchone()[2])
+        _, _, filename = connection.execute("PRAGMA database_list").fetchone()
+        self._path = Path(filename)
         self._log = replicated
         self._replica = replica
         self._check = check
@@ -96,6 +113,7 @@ class Follower:
         self._copy_check_at = math.inf if replica.joined else 0.0
         """Time at which a new node checks next whether a copy is faster than the rest of the log."""
         self._applying = asyncio.Lock()
+        """Held while the loop or a thread uses the connection."""
         self._pausing = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         self._is_stopped = False
@@ -110,7 +128,7 @@ class Follower:
         self._task = asyncio.create_task(self._follow(), name="follower")
 
     async def stop(self) -> None:
-        """Idempotent."""
+        """Stop following the log. Idempotent."""
         self._is_stopped = True
         await self._cancel()
 
@@ -126,6 +144,7 @@ class Follower:
         Raises StorageFault. Any other error in the block stops the node.
         """
         async with self._pausing:
+            # With the lock, the task is not cancelled in the middle of a transaction.
             async with self._applying:
                 await self._cancel()
             try:
@@ -143,11 +162,13 @@ class Follower:
         self._listener.fail(error)
 
     async def _follow(self) -> None:
+        """Follow the log until an error occurs that neither waiting nor a copy can fix."""
         try:
             while True:
                 try:
                     await self._follow_from(self._replica.index)
                 except LogShortened:
+                    # The log seems to have lost entries that this node has applied.
                     self._check.doubt()
                     await self._check.passed()
                 except (LogTruncated, BaseMissing, sqlite3.DatabaseError) as error:
@@ -155,41 +176,54 @@ class Follower:
                         raise
                     log.warning("this node copies the metadata of another node: %s", error)
                     await self._wait_for_copy(error)
-                    self.has_replaced_damage |= is_damage(error)
+                    if is_damage(error):
+                        self.has_replaced_damage = True
         except Exception as error:
             self._fail(error)
 
     async def _follow_from(self, index: int) -> None:
+        """Apply the entries after ``index``. Returns if reading must begin again at the replica's index."""
         async for entries in self._log.follow(index):
             if not self._check.may_apply:
                 # The next check may pass with another leader, so these entries are read again after it.
                 await self._check.passed()
                 return
-            decoded = [(number, self._listener.decode(data)) for number, data in entries]
-            for _, group in groupby(decoded, lambda pair: _is_short(pair[1])):
-                self._listener.process_applied(await self._apply([*group]))
-            if time.monotonic() >= self._copy_check_at and await self._has_copied_database(entries[-1][0]):
-                return
 
-    async def _has_copied_database(self, index: int) -> bool:
-        """If a new node lacks many entries, copy the database of another node. Returns whether it has."""
+            decoded = [(number, self._listener.decode(data)) for number, data in entries]
+            # Each run of short or of long entries is one transaction.
+            for _, group in groupby(decoded, lambda pair: _is_short(pair[1])):
+                applied = await self._apply(list(group))
+                self._listener.process_applied(applied)
+
+            if time.monotonic() >= self._copy_check_at:
+                last_index, _data = entries[-1]
+                if await self._copy_if_far_behind(last_index):
+                    return
+
+    async def _copy_if_far_behind(self, index: int) -> bool:
+        """Copy the database of another node if many entries follow ``index``. Returns whether it did."""
         try:
-            is_far = (await self._log.status()).last > index + COPY_THRESHOLD
-            if is_far:
-                await self.replace_database(await self._fetch(wait=False))
+            status = await self._log.status()
+            is_far_behind = status.last > index + COPY_THRESHOLD
+            if is_far_behind:
+                copy = await self._fetch(wait=False)
+                await self.replace_database(copy)
         except (LogUnavailable, StorageFault):
             self._copy_check_at = time.monotonic() + COPY_INTERVAL
             return False
         self._copy_check_at = math.inf
-        return is_far
+        return is_far_behind
 
     async def _wait_for_copy(self, reason: Exception) -> None:
+        """Replace the database, however long it takes to get a usable copy."""
         self.need = reason
         self.lacks_source_since = time.monotonic()
         try:
             while True:
                 with contextlib.suppress(Unavailable):
-                    return await self.replace_database(await self._fetch(wait=True))
+                    copy = await self._fetch(wait=True)
+                    await self.replace_database(copy)
+                    return
                 await asyncio.sleep(OLD_COPY_DELAY)
         finally:
             self.need = None
@@ -214,7 +248,8 @@ class Follower:
         self._listener.database_replaced()
 
     async def _apply(self, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
-        logged = False
+        """Apply entries in one transaction. Retries while the disk is full or the database is busy."""
+        has_warned = False
         while True:
             async with self._applying:
                 try:
@@ -222,23 +257,27 @@ class Follower:
                         return self._replica.apply(entries)
                     return await in_thread(self._connection, self._replica.apply, entries)
                 except MAY_BE_DAMAGE as error:
+                    # If the check finds damage, it raises that instead, and the node takes a copy.
                     if not is_damage(error):
                         await check_database(self._path)
                     raise
                 except sqlite3.OperationalError as error:
-                    code = getattr(error, "sqlite_errorcode", 0)  # invalid text has none
-                    if code != sqlite3.SQLITE_FULL and code & 0xFF != sqlite3.SQLITE_BUSY:
+                    code = getattr(error, "sqlite_errorcode", 0)  # the error for invalid text has none
+                    is_full = code == sqlite3.SQLITE_FULL
+                    is_busy = code & 0xFF == sqlite3.SQLITE_BUSY  # the low byte is the primary result code
+                    if not (is_full or is_busy):
                         raise
-                    if not logged:
+
+                    if not has_warned:
                         log.warning("this node cannot apply the cluster's log now, trying again: %s", error)
-                    logged = True
-                    if code == sqlite3.SQLITE_FULL:
+                        has_warned = True
+                    if is_full:
                         await self._free_disk_space()
             await asyncio.sleep(FULL_DISK_DELAY)
 
     async def spends(self, command: Command) -> bool:
-        """See :meth:`Replica.spends`. It reads with the connection that a thread may be using."""
-        async with self._applying:
+        """Whether a command needs space on the disk and does not free any."""
+        async with self._applying:  # this reads with the connection that a thread may be using
             return self._replica.spends(command)
 
     async def execute_here(self, command: Command) -> Any:

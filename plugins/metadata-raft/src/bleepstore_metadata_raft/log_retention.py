@@ -1,5 +1,15 @@
-"""Deletes old entries of the log. Entries that a node in service may still need are kept, and up to
-``cluster.log_bytes`` more for nodes that are down. For nodes that are joining, see ``log_holds``."""
+"""Deletes old entries of the cluster's log.
+
+Each node applies the entries to its database without syncing it, and applies them again after a power cut. An
+entry is *durable* on a node once its database was synced. Each node syncs regularly, and publishes its
+durable index with its heartbeats. One node truncates the log for all. It deletes an entry only if
+
+- the entry is older than the last ``cluster.log_bytes`` of the log, which are kept for nodes that are down,
+- and all nodes in service have reported it as durable. These are the nodes that keep up with the log. They
+  report a lower index while a joining node needs older entries: see ``log_holds``.
+
+A node that needs a deleted entry copies the database of another node instead.
+"""
 
 from __future__ import annotations
 
@@ -14,29 +24,32 @@ from bleepstore_metadata_raft.replica import Replica
 
 
 class Retention:
-    """The part of one node."""
+    """Syncs the database of one node, and truncates the log."""
 
     def __init__(self, log: Log, replica: Replica, database: Path, size: int) -> None:
-        """``size``: bytes of the log that are always kept."""
+        """Always keep the last ``size`` bytes of the log."""
         self._log = log
         self._replica = replica
-        self._changes = database.with_name(f"{database.name}-wal")
-        self._size = size
+        self._write_ahead_log = database.with_name(f"{database.name}-wal")
+        self._kept_bytes = size
         self.durable = 0
         """Index up to which the database of this node has all entries, even after a power cut."""
 
     async def sync(self) -> None:
         """Sync the applied entries to the disk. The commits of a replica do not wait for it."""
+        # Read the index first: the sync may miss entries that are applied while it runs.
         index = self._replica.index
-        await asyncio.to_thread(_sync, self._changes)
+        await asyncio.to_thread(_sync, self._write_ahead_log)
         self.durable = index
 
     async def cut(self) -> None:
         """Delete the oldest entries if the log is too long. Raises LogUnavailable."""
         status = await self._log.status()
-        below = min(first_within(status, self._size), self._replica.roster.durable + 1)
-        if below > status.first:
-            await self._log.truncate(below)
+        first_recent = first_within(status, self._kept_bytes)
+        first_needed = self._replica.roster.durable + 1
+        first_kept = min(first_recent, first_needed)
+        if first_kept > status.first:
+            await self._log.truncate(first_kept)
 
 
 def first_within(status: LogStatus, size: int) -> int:
@@ -44,7 +57,8 @@ def first_within(status: LogStatus, size: int) -> int:
     if status.size <= size:
         return status.first
     entries = status.last - status.first + 1
-    return status.first + entries * (status.size - size) // status.size
+    excess_bytes = status.size - size
+    return status.first + entries * excess_bytes // status.size
 
 
 def _sync(path: Path) -> None:

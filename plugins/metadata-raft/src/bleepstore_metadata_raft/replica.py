@@ -1,4 +1,22 @@
-"""The copy of the metadata on this node: the result of all log entries, applied in order."""
+"""The *replica*: this node's database, which is the result of all entries of the log, applied in order.
+
+An entry has an *index* in the log. It contains commands, or a *note* about a node, such as a heartbeat.
+``seq`` counts the commands that have changed something. Notes change the *roster*, which lists the members
+and their progress. The table ``notes`` is something else: the replica stores its own state in it.
+
+All nodes must get the same result. So each keeps a running hash of the entries and of ``seq``, the *chain*,
+and compares it with the hashes in the heartbeats of the others. A node that differs from most of them has
+*diverged*. It records this and stops, and refuses to start with this database again. A node also stops if it
+has the data of another store, or if its release does not know the cluster's feature level.
+
+The replica deletes data on its own in two cases:
+
+- With each heartbeat, it deletes records of garbage whose files all members have deleted.
+- :meth:`Replica.replace` overwrites the database with a copy from another node. It refuses a copy that
+  belongs to another store, or lacks writes that this node has applied.
+
+An operator can restart a broken log. Each restart begins a new *generation* of the log.
+"""
 
 from __future__ import annotations
 
@@ -31,15 +49,15 @@ from bleepstore_metadata_raft.roster import Roster
 log = logging.getLogger("bleepstore.cluster")
 
 CLUSTER = "cluster"
-"""Name of the note with the members. It is equal on all nodes."""
+"""The row of ``notes`` with the members. It is equal on all nodes."""
 NODE = "cluster_node"
-"""Name of the note with this node's id, and the run of its server that created the database."""
+"""The row of ``notes`` with this node's id, and the run of its server that created the database."""
 CHAIN = "cluster_chain"
-"""Name of the note with the hash of all entries so far."""
+"""The row of ``notes`` with the hash of all entries so far."""
 LAST_ENTRY = "cluster_entry"
-"""Name of the note with index and hash of the last entry. Earlier releases do not update it."""
+"""The row of ``notes`` with index and hash of the last entry. Earlier releases do not update it."""
 GENERATION = "cluster_log"
-"""Name of the note with the generation of the log, unless it is the first."""
+"""The row of ``notes`` with the generation of the log, unless it is the first."""
 GENERATION_LEVEL = 11
 """The feature level of a cluster that has started its log again."""
 DIVERGED = (
@@ -50,10 +68,10 @@ OTHER_STORE = (
     "this node has the data of store {own}, and the cluster is store {cluster}; to join the cluster, start "
     "with an empty data directory"
 )
-REMEMBERED = 10_000
+MAX_HASHES = 10_000
 """Number of entries whose hashes are kept for comparison with other nodes."""
 
-ENDED = 1000
+GARBAGE_BATCH = 1000
 """Maximum number of garbage records that are deleted with one heartbeat."""
 
 
@@ -94,10 +112,10 @@ class Applied:
 
 
 class Replica:
-    """The database. Only the log changes it.
+    """The database of one node. Only the log changes its content.
 
-    The follower decides who uses the connection. Two threads would deadlock: one waits in ``seal`` for the
-    interpreter lock, and the other for the mutex of the connection.
+    The follower decides who uses the connection. Two threads would deadlock: one waits for the interpreter
+    lock in the SQL function that computes checksums, and the other for the mutex of the connection.
     """
 
     def __init__(
@@ -109,16 +127,18 @@ class Replica:
         run: str,
         known_level: int = FEATURE_LEVEL,
     ) -> None:
-        """``committed``: called with the new ``seq`` and ``bucket_seq`` after each transaction.
+        """Load the state of the database. Raises MetadataFailed if it has diverged.
 
-        ``name``: id for the node, if the database has none yet. ``run``: id of this run of the server.
-        ``known_level``: the highest feature level of this release.
+        ``committed`` is called with the new ``seq`` and ``bucket_seq`` after each transaction. ``name``
+        becomes the id of the node, if the database has none yet. ``run`` identifies this run of the server.
+        ``known_level`` is the highest feature level of this release.
         """
         self.known_level = known_level
         self._connection = connection
         self._committed = committed
         self._state = State(connection)
         self.roster = Roster()
+
         node = self._read_note(NODE)
         self.joined = node is not None
         """Whether the database belongs to the store of the log."""
@@ -128,8 +148,10 @@ class Replica:
         self._node = node or {"name": self.name, "run": run}
         self.store_id = str(connection.execute("SELECT store_id FROM state").fetchone()[0])
         """The id of the store. After the node has joined, it is the log's id."""
+
         self._chain = b""
         self._hashes: dict[int, str] = {}
+        """The chain after each of the latest entries, by index."""
         self._equal_hashes: dict[str, bool] = {}
         """Whether the last hash of each node was equal to the hash of this node."""
         self.generation = Generation()
@@ -150,11 +172,15 @@ class Replica:
         if self._read_note(NODE) is None:  # the database may come from a single server
             self.joined = False
             self._state.applied = 0
+
         self._chain = bytes.fromhex(self._read_note(CHAIN) or "")
         self.roster.load(self._read_note(CLUSTER) or {"members": {}, "number": 0})
         self.generation = _read_generation(self._connection)
+
         index, digest = self._read_note(LAST_ENTRY) or (0, "")
-        self.last_entry = self.index, digest if index == self.index else ""
+        if index != self.index:
+            digest = ""  # it belongs to another entry
+        self.last_entry = self.index, digest
 
     @property
     def seq(self) -> int:
@@ -175,64 +201,74 @@ class Replica:
         """Whether a command needs space on the disk and does not free any."""
         return spends(command, self._state)
 
-    def compare(self, node: str, index: int, hashed: str) -> None:
-        """Compare the hash of another node. Raises Diverged if that of most nodes differs.
+    def compare(self, node: str, index: int, other_hash: str) -> None:
+        """Compare the chain of another node at ``index``. Raises Diverged if this node is outvoted.
 
         This happens if the log is damaged and gives different entries to different nodes.
         """
-        own = self.hash(index)
-        if not own or not hashed:
+        own_hash = self.hash(index)
+        if not own_hash or not other_hash:
             return
-        self._equal_hashes[node] = own == hashed
-        others = self._agreements()
-        if others.count(False) > others.count(True) + 1:
+
+        self._equal_hashes[node] = own_hash == other_hash
+        agreeing, differing = self._count_votes()
+        if differing > agreeing:
             self._diverge(index)
-        if own != hashed:
+        if own_hash != other_hash:
             log.critical(
                 "the metadata of node %s differs from that of this node since entry %d of the log or earlier",
                 node,
                 index,
             )
 
-    def _agreements(self) -> list[bool]:
-        return [agrees for name, agrees in self._equal_hashes.items() if name in self.roster.members]
+    def _count_votes(self) -> tuple[int, int]:
+        """The number of members with this node's hash, including itself, and the number with another."""
+        votes = [is_equal for name, is_equal in self._equal_hashes.items() if name in self.roster.members]
+        return 1 + votes.count(True), votes.count(False)
 
     def _diverge(self, index: int) -> NoReturn:
+        """Mark the database, so that the node does not start with it again, and raise Diverged."""
         self._write_note(NODE, {**self._node, "diverged": index})
         raise Diverged(DIVERGED.format(index=index))
 
     @property
     def is_contested(self) -> bool:
-        """Whether the hash of another node differs, and that of this node is not that of most members."""
-        others = self._agreements()
-        return not all(others) and 2 * (1 + others.count(True)) <= len(self.roster.members)
+        """Whether another node has a different hash, and no majority of the members shares this node's."""
+        agreeing, differing = self._count_votes()
+        has_majority = 2 * agreeing > len(self.roster.members)
+        return differing > 0 and not has_majority
 
     def hash(self, index: int) -> str:
         """The hash of all entries up to ``index``. Empty if it is not kept any more."""
         return self._hashes.get(index, "")
 
     def apply(self, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
-        """Apply entries in one transaction. After an error nothing has changed."""
-        done = []
+        """Apply entries, each with its index, in one transaction. After an error nothing has changed."""
+        effects = []
         hashes = {}
-        level = self.level
+        level_before = self.level
         connection = self._connection
         state = self._state
+
         connection.execute("BEGIN IMMEDIATE")
         try:
             for index, entry in entries:
-                applied = Applied(entry, index, skipped=not state.admit(index, entry.writer, entry.number))
-                done.append(applied)
-                if not applied.skipped:
-                    applied.valid = bool(entry.note) and self._apply_note(index, entry.note)
+                is_new = state.admit(index, entry.writer, entry.number)
+                applied = Applied(entry, index, skipped=not is_new)
+                effects.append(applied)
+                if is_new:
+                    if entry.note:
+                        applied.valid = self._apply_note(index, entry.note)
                     applied.serving = self.roster.serving
                     applied.results = [self._execute(command) for command in entry.commands]
                 self._chain = sha256(self._chain + entry.digest + b"%d" % state.seq).digest()
                 hashes[index] = self._chain.hex()
-            last_entry = entries[-1][0], entries[-1][1].digest.hex()
+
+            index, entry = entries[-1]
+            last_entry = index, entry.digest.hex()
             self._write_note(CHAIN, self._chain.hex())
             self._write_note(LAST_ENTRY, last_entry)
-            if any(applied.valid for applied in done):
+            if any(applied.valid for applied in effects):
                 self._write_note(CLUSTER, self.roster.dump())
             state.save()
             connection.execute("COMMIT")
@@ -241,18 +277,23 @@ class Replica:
             traceback.clear_frames(error.__traceback__)
             if connection.in_transaction:
                 connection.execute("ROLLBACK")
-            self._load()
+            self._load()  # the rollback does not restore the values in memory
             raise
+
+        # Publish the new state only after the commit, when it cannot be rolled back any more.
         self.last_entry = last_entry
         self._committed(state.seq, state.bucket_seq)
-        if state.level > level:
+        if state.level > level_before:
             log_level(state.level)
+
         self._hashes |= hashes
-        while len(self._hashes) > REMEMBERED:
-            del self._hashes[next(iter(self._hashes))]
-        return done
+        while len(self._hashes) > MAX_HASHES:
+            oldest = next(iter(self._hashes))
+            del self._hashes[oldest]
+        return effects
 
     def _execute(self, command: Command) -> tuple[Any, Exception | None]:
+        """Apply a command. Returns its result and ``None``, or ``None`` and the refusal for its client."""
         if isinstance(command, StoreTaskCommand):
             if command.choice != self.roster.choice:
                 return None, MetadataBusy("another node runs the tasks of the store now")
@@ -263,23 +304,33 @@ class Replica:
             return None, refused
 
     def _apply_note(self, index: int, note: Any) -> bool:
-        if note["kind"] != "store":
-            valid = self.roster.apply(index, note, has_sites=self.level >= SITE_LEVEL)
-            if note["kind"] == "beat" and valid:
-                self._delete_garbage_records()
-                if self.roster.level > self.level:
-                    self._raise_level(self.roster.level)
-            return valid
-        if not self.joined:  # the first entry contains the store id for all nodes
-            if self.store_id != note["store"] and self._state.seq:
-                raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=note["store"]))
-            if note["seq"] != self._state.seq:
-                raise BaseMissing("the store is older than its log")
-            self._raise_level(note["level"])
-            self._connection.execute("UPDATE state SET store_id = ?", (note["store"],))
-            self._write_note(NODE, self._node)
-            self.joined, self.store_id = True, note["store"]
-        return False
+        """Apply the note of an entry. Returns whether the roster has accepted it."""
+        if note["kind"] == "store":
+            # Several nodes may propose their stores. The first entry decides for all.
+            if not self.joined:
+                self._join_store(note)
+            return False
+
+        is_valid = self.roster.apply(index, note, has_sites=self.level >= SITE_LEVEL)
+        if note["kind"] == "beat" and is_valid:
+            self._delete_garbage_records()
+            if self.roster.level > self.level:
+                self._raise_level(self.roster.level)
+        return is_valid
+
+    def _join_store(self, note: Any) -> None:
+        """Adopt the store that the log begins with. Raises OtherStore, BaseMissing and ReleaseTooOld."""
+        has_data = self._state.seq != 0
+        if has_data and self.store_id != note["store"]:
+            raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=note["store"]))
+        if note["seq"] != self._state.seq:
+            raise BaseMissing("the store is older than its log")
+
+        self._raise_level(note["level"])
+        self._connection.execute("UPDATE state SET store_id = ?", (note["store"],))
+        self._write_note(NODE, self._node)
+        self.joined = True
+        self.store_id = note["store"]
 
     def _raise_level(self, level: int) -> None:
         if level > self.known_level:
@@ -290,37 +341,53 @@ class Replica:
         self._state.set_level(level)
 
     def _delete_garbage_records(self) -> None:
-        """Delete records of blobs whose copies all nodes have deleted, some with each heartbeat."""
-        # A record that only this node misses or keeps would make its ``seq`` differ from that of the others.
-        where = f"seq <= ?1 ORDER BY seq, blob LIMIT {ENDED}"
-        if rows := checked_rows(self._connection, "seq, blob", "garbage", where, (self.roster.removed,)):
-            self._state.apply(ForgetGarbage(id="", at=0, blobs=tuple(blob for _, blob in rows)))
-            if self._connection.execute(
-                "SELECT 1 FROM garbage WHERE (seq, blob) <= (?, ?)", rows[-1]
-            ).fetchone():
-                raise DamagedRow("garbage")  # its index lacks a record
+        """Delete a batch of the records of blobs whose copies all members have deleted."""
+        # Damage is checked before and after. If only this node missed or kept a record, its ``seq`` would
+        # differ from that of the others.
+        where = f"seq <= ?1 ORDER BY seq, blob LIMIT {GARBAGE_BATCH}"
+        rows = checked_rows(self._connection, "seq, blob", "garbage", where, (self.roster.removed,))
+        if not rows:
+            return
+
+        blobs = tuple(blob for _, blob in rows)
+        self._state.apply(ForgetGarbage(id="", at=0, blobs=blobs))
+
+        query = "SELECT 1 FROM garbage WHERE (seq, blob) <= (?, ?)"
+        remaining_record = self._connection.execute(query, rows[-1]).fetchone()
+        if remaining_record:
+            raise DamagedRow("garbage")  # the table's index lacks this record
 
     def replace(self, copy: Path) -> None:
         """Replace the database by a copy from another node, in one transaction. Readers can continue.
 
-        The database may be damaged. Raises CopyTooOld, and Diverged if a new log lacks writes of this node.
+        The old database may be damaged. Raises OtherStore, CopyTooOld, and Diverged if a new generation of
+        the log lacks writes of this node. The node then keeps its data.
         """
         with contextlib.closing(open_writer(copy, durable=False, new_store_id=str)) as source:
-            store, applied = source.execute("SELECT store_id, applied_index FROM state").fetchone()
-            if self._state.seq and store != self.store_id:
-                raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=store))
+            store_id, copy_index = source.execute("SELECT store_id, applied_index FROM state").fetchone()
+            has_data = self._state.seq != 0
+            if has_data and store_id != self.store_id:
+                raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=store_id))
+
+            # Reads must never go back in time.
             generation = _read_generation(source)
-            if (generation.number, applied) < (self.generation.number, self.last_entry[0]):
+            own_index, _ = self.last_entry
+            if (generation.number, copy_index) < (self.generation.number, own_index):
                 raise CopyTooOld("the copy of the metadata is older than the metadata of this node")
+
+            # Writes beyond the state with which the new log began may exist only in this database.
             is_new_log = generation.number > self.generation.number
             if is_new_log and self.joined and self.seq > generation.seq:
                 self._diverge(self.index)
+
+            # The copy gets this node's id first. Otherwise a crash could leave the sender's id here.
             source.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NODE, json.dumps(self._node)))
             with self._synced():
                 source.backup(self._connection)
+
         maintain_checksums(self._connection)  # after a start on a full disk, it may have no triggers yet
         self.joined = True
-        self.store_id = store
+        self.store_id = store_id
         self._reload()
 
     def begin_generation(self, generation: Generation) -> None:
@@ -345,6 +412,7 @@ class Replica:
             self._connection.execute("PRAGMA synchronous = NORMAL")
 
     def _reload(self) -> None:
+        """Discard all state in memory, because the database has changed without an entry."""
         self._hashes.clear()
         self._equal_hashes = {}
         self._load()
@@ -374,9 +442,11 @@ def stored_generation(database: Path) -> Generation:
 
 
 def _read_generation(connection: sqlite3.Connection) -> Generation:
-    return Generation(**read_note(connection, GENERATION) or {})
+    fields = read_note(connection, GENERATION) or {}
+    return Generation(**fields)
 
 
 def read_note(connection: sqlite3.Connection, name: str) -> Any:
+    """The JSON value in a row of the table ``notes``, or ``None`` if the row is missing."""
     row = connection.execute("SELECT value FROM notes WHERE name = ?", (name,)).fetchone()
     return None if row is None else json.loads(row[0])

@@ -1,16 +1,25 @@
 """Writes commands through the log: this node proposes them, all nodes apply them, and this node answers.
 
-Several commands form an entry. If no entry is under way, the next one contains all waiting commands.
-Otherwise it is proposed when NEXT_ENTRY_COMMANDS commands wait, with up to MAX_ENTRIES entries at once.
+An *entry* of the log contains several commands, or a *note* about a node, such as a heartbeat. To *propose*
+an entry is to send it to the log. A node is *in service* while it keeps up with the log (``in_service``). A
+*barrier* is a command that changes nothing: its caller only waits until this node is up to date.
 
-An entry is proposed repeatedly until this node reads it from the log. If the log contains a later entry of
-this node first, all replicas skip the earlier one, and its commands are proposed again under a new number. So
-no command is applied twice, or after a command that was submitted later.
+1. ``submit`` queues a command as a *job*.
+2. The waiting jobs form an entry. If another entry is under way, NEXT_ENTRY_COMMANDS jobs must wait first. Up
+   to MAX_ENTRIES entries are proposed at once.
+3. The entry is proposed repeatedly until the log has it. If the log contains a later entry of this node
+   first, all nodes skip the earlier one, and its commands are proposed again under a new number. So no
+   command is applied twice.
+4. The ``follower`` reads the entry from the log and applies it. Barriers are answered now.
+5. Other commands are answered when all nodes in service have applied the entry, so that each of them returns
+   the write from then on.
 
-A command is answered when all nodes in service have applied it: see ``in_service``.
+``submit`` refuses a command if this node has stopped, if its clock is wrong, if it is out of service and
+lags, if the log has been silent for too long, if the members do not agree on the command's feature level, or
+if the disk is full and the command needs space. Once a command is in the log, it must be applied. If that
+fails, the node stops and logs the reason.
 
-If this node lacks something, usually space on its disk, it refuses a command before it proposes it. Commands
-in the log must be applied. If this fails, the node stops and logs the reason.
+A command that times out gets an error and is not proposed again, but the log may already contain it.
 """
 
 from __future__ import annotations
@@ -56,9 +65,9 @@ NEXT_ENTRY_COMMANDS = 32
 commands, for its way through the log and its transaction on each node."""
 RETURN_DELAY = 0.006
 """Seconds for which the next entry waits for new commands of the clients that were just answered."""
-COMMANDS = 128
+MAX_ENTRY_COMMANDS = 128
 """Maximum number of commands in an entry."""
-BYTES = 512 * 1024
+MAX_ENTRY_BYTES = 512 * 1024
 """Maximum size of an entry, unless it has only one command."""
 RETRY_DELAY = 0.1
 """Seconds between two proposals of the same entry."""
@@ -81,6 +90,8 @@ log = logging.getLogger("bleepstore.cluster")
 
 @dataclass(slots=True, eq=False)
 class _Proposal:
+    """An entry of this node that it has not read back from the log yet."""
+
     entry: Entry
     jobs: list[QueuedCommand]
     data: bytes = b""
@@ -112,15 +123,20 @@ class LogWriter(CommandQueue):
         failed: Callable[[], None],
         may_found: bool = True,
     ) -> None:
-        """``address`` and ``disk`` identify this node, see ``node_identity``. ``report``: further values for
-        its heartbeats. ``fetch``: copies the database of another node. ``changed``: called when the members
-        may have changed, or which of them are in service.
+        """Prepare to write through the log ``replicated``.
 
-        ``empty_log`` and ``failed``: see ``sqlite.writer.Writer``. ``may_found``: see ``LogPlan``.
+        - ``address`` and ``disk`` identify this node: see ``node_identity``.
+        - ``report`` returns further values for its heartbeats.
+        - ``fetch`` copies the database of another node.
+        - ``changed`` is called when the members may have changed, or which of them are in service.
+        - ``empty_log`` is called on a full disk, to reuse the space of SQLite's write-ahead log.
+        - ``failed`` is called when the node stops because of an error.
+        - ``may_found`` allows the node to propose its own store to an empty log.
         """
         super().__init__(concurrency=MAX_ENTRIES)
         self.replica = replica
         self._name = secrets.token_hex(8)
+        """Identifies this run of the node in its entries."""
         self.service = Service(replica.name, address, replica.roster, clock(), disk=disk, run=self._name)
         self.service.applied = replica.index
         self._reserve = reserve
@@ -133,15 +149,18 @@ class LogWriter(CommandQueue):
         self._report_failure = failed
         self._is_new = not replica.joined
         self._may_found = may_found
+
         self._number = 0
+        """Number of the last entry that this run has proposed."""
         self._proposals: dict[int, _Proposal] = {}
         """Entries that were not yet read from the log, by number."""
-        self._notes: dict[str, int] = {}
+        self._last_notes: dict[str, int] = {}
         """Number of the last entry with a note of each kind."""
-        self._applied: list[tuple[int, frozenset[str], list[QueuedCommand]]] = []
-        """Jobs that this node has applied, and that wait for the other nodes in service."""
+        self._unanswered: list[tuple[int, frozenset[str], list[QueuedCommand]]] = []
+        """Applied entries that wait for other nodes: the index, the nodes in service at it, and the jobs."""
         self._expected_commands = 0
         """Expected number of waiting commands once the clients that were just answered have written again."""
+
         self._tasks: list[asyncio.Task[None]] = []
         self.clocks = ClockCheck()
         self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.report_to_all())
@@ -160,7 +179,7 @@ class LogWriter(CommandQueue):
         self.failure: Exception | None = None
         """The reason why this node cannot follow the log."""
         self.halt = ""
-        """The reason why this node has stopped until the log is mended: see ``log_recovery``."""
+        """The reason why this node has stopped until the log is repaired: see ``log_recovery``."""
 
     @property
     def seq(self) -> int:
@@ -183,35 +202,46 @@ class LogWriter(CommandQueue):
             self._tasks.append(asyncio.create_task(self._propose_store()))
 
     def run_until_stop(self, *work: Coroutine[Any, Any, None]) -> None:
-        """Run tasks that use this writer. They are cancelled before it stops to follow the log."""
+        """Run tasks that use this writer. They are cancelled before it stops following the log."""
         self._tasks += map(asyncio.create_task, work)
 
     async def _propose_store(self) -> None:
         """Propose the store of this node for the cluster, unless the log already contains one."""
-        if not self.replica.seq:
-            while True:
-                with contextlib.suppress(LogUnavailable):
-                    await self._log.status()
-                    break
-                await asyncio.sleep(RETRY_DELAY)
+        replica = self.replica
+        is_empty = replica.seq == 0
+        if is_empty:
+            # The first proposal wins. A node with data gets a head start from the moment the log works.
+            await self._wait_for_log()
             await asyncio.sleep(EMPTY_DELAY)
-        if not self.replica.joined:
-            replica = self.replica
+
+        if not replica.joined:
             store = {"store": replica.store_id, "seq": replica.seq, "level": replica.level}
             self._propose([], {"kind": "store", "node": self.service.me, **store})
+
+    async def _wait_for_log(self) -> None:
+        while True:
+            with contextlib.suppress(LogUnavailable):
+                await self._log.status()
+                return
+            await asyncio.sleep(RETRY_DELAY)
 
     async def joined(self) -> None:
         """Wait until this node is in service. Raises MetadataFailed if it cannot follow the log.
 
-        If it was a member before and no other node is in service either, this waits only for a moment.
+        A new node waits without a limit. A member has metadata to answer from: it waits for at most
+        CATCH_UP_TIMEOUT, and only for a moment if no other node is in service either.
         """
         if self.replica.joined:  # without a connection it cannot know whether others are in service
             await is_set_within(self._messages.connected, CONNECT_TIMEOUT)
-        end = time.monotonic() + (CATCH_UP_TIMEOUT if self.replica.joined else math.inf)
-        while not self._entered_service.is_set() and time.monotonic() < end:
+
+        was_member = self.replica.joined
+        timeout = CATCH_UP_TIMEOUT if was_member else math.inf
+        deadline = time.monotonic() + timeout
+        while not self._entered_service.is_set() and time.monotonic() < deadline:
             await is_set_within(self._entered_service, START_TIMEOUT)
-            if end < math.inf and (self.halt or not self.service.is_apart(clock())):
+            if was_member and (self.halt or not self.service.is_apart(clock())):
                 break
+
         if self.has_failed:
             raise MetadataFailed(self.refusal)
 
@@ -219,6 +249,9 @@ class LogWriter(CommandQueue):
         """Finish the commands under way if the log answers, leave service, and stop."""
         if self._ended:
             return
+
+        # Leave service while the follower still runs. Otherwise the writes of other nodes would wait for this
+        # one until they take it out.
         if self.refusal is None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STOP_TIMEOUT):
@@ -226,6 +259,7 @@ class LogWriter(CommandQueue):
                     self.service.leave()
                     while not self.service.is_out:  # noqa: ASYNC110
                         await asyncio.sleep(TICK / 5)
+
         self._ended = True
         await _cancel(self._tasks)
         await self.follower.stop()
@@ -237,38 +271,48 @@ class LogWriter(CommandQueue):
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command. Raises MetadataBusy, MetadataFull, MetadataUnavailable."""
+        # These commands change only this node's file, so they bypass the log.
         if isinstance(command, FillChecksums) and not self._reserve.keep():
             raise MetadataFull(DISK_FULL)
         if isinstance(command, Shrink | FillChecksums):
             return asyncio.ensure_future(self.follower.execute_here(command))
+
         if self.halt and not self.has_failed:
             raise MetadataBusy(self.halt)
-        is_refused = self.clocks.fault or not self.service.accepts_writes(clock())
-        if is_refused and not isinstance(command, Barrier):
-            raise MetadataBusy(
-                self.clocks.fault or "this node is out of service, and its metadata may be old"
-            )
-        if self.refusal is not None and self._messages.is_full and not isinstance(command, Barrier):
-            raise MetadataFull(self.refusal)
+        # A barrier writes nothing, and a node that lags uses it to catch up.
+        if not isinstance(command, Barrier):
+            if self.clocks.fault:
+                raise MetadataBusy(self.clocks.fault)
+            if not self.service.accepts_writes(clock()):
+                raise MetadataBusy("this node is out of service, and its metadata may be old")
+            if self.refusal is not None and self._messages.is_full:
+                raise MetadataFull(self.refusal)
+
+        # Nodes of an older release would stop at an entry that they cannot read.
         bare = command.command if isinstance(command, StoreTaskCommand) else command
         if bare.level > self.replica.level:
             return asyncio.ensure_future(self._submit_at_level(command, bare.level))
         if self.replica.level < CLIENT_LEVEL and self._event_clients.must_wait(bare):
             return asyncio.ensure_future(self._submit_with_client(command))
-        if not self._reserve.kept and not self._reserve.keep():
+
+        is_disk_full = not self._reserve.kept and not self._reserve.keep()
+        if is_disk_full:
             return asyncio.ensure_future(self._submit_on_full_disk(command, bare, submitted))
-        return super().submit(command, submitted)
+        return super().submit(command, submitted)  # raises MetadataBusy if ``refusal`` is set
 
     async def _submit_on_full_disk(self, command: Command, bare: Command, submitted: float | None) -> Any:
+        """Queue a command only if it needs no space or frees some. ``bare`` is it without its wrapper."""
         if await self.follower.spends(bare):
             raise MetadataFull(DISK_FULL)
         return await super().submit(command, submitted)
 
     async def _submit_at_level(self, command: Command, level: int) -> Any:
+        """Submit a command after all members have agreed on its feature level."""
         await self._levels.reach(level)
         return await self.submit(command)
 
     async def _submit_with_client(self, command: Command) -> Any:
+        """Submit a command whose event names its client, after asking for the level that allows this."""
         await self._event_clients.wait()
         return await self.submit(command)
 
@@ -279,35 +323,48 @@ class LogWriter(CommandQueue):
         NEXT_ENTRY_COMMANDS commands wait.
         """
         waiting = len(self._pending)
-        return waiting >= NEXT_ENTRY_COMMANDS or (not self._under_way and waiting >= self._expected_commands)
+        if waiting >= NEXT_ENTRY_COMMANDS:
+            return True
+        return not self._under_way and waiting >= self._expected_commands
 
     def take(self) -> list[QueuedCommand]:
         """Remove the commands for one entry from the queue."""
-        jobs = [self._pending.popleft()]
-        size = 0
-        while self._pending and len(jobs) < COMMANDS:
-            size += jobs[-1].weight
-            if size + self._pending[0].weight > BYTES:
+        first = self._pending.popleft()
+        jobs = [first]
+        size = first.weight
+        while self._pending and len(jobs) < MAX_ENTRY_COMMANDS:
+            size += self._pending[0].weight
+            if size > MAX_ENTRY_BYTES:
                 break
             jobs.append(self._pending.popleft())
         return jobs
 
     def run(self, jobs: list[QueuedCommand]) -> None:
+        """Propose the jobs from :meth:`take` as one entry."""
         self._propose(jobs, {})
 
     def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any]) -> None:
+        """Create the next entry, and propose it in the background."""
         self._number += 1
         if note:
-            kind = "beat" if note["kind"] == "in" else note["kind"]
-            if (before := self._proposals.pop(self._notes.get(kind, 0), None)) is not None:
-                before.task.cancel()  # it counts as lost
-            self._notes[kind] = self._number
+            self._supersede_note(note["kind"])
+
         commands = tuple(job.command for job in jobs if not isinstance(job.command, Barrier))
         entry = Entry(self._name, self._number, commands, note)
-        proposal = self._proposals[self._number] = _Proposal(entry, jobs)
+        proposal = _Proposal(entry, jobs)
+        self._proposals[self._number] = proposal
         proposal.task = asyncio.create_task(
             self._propose_until_logged(proposal), name=f"entry {self._number}"
         )
+
+    def _supersede_note(self, kind: str) -> None:
+        """Record that the newest entry has a note of this kind. The previous one counts as lost."""
+        if kind == "in":  # the note that puts a node in service is also a heartbeat
+            kind = "beat"
+        previous = self._last_notes.get(kind)
+        if previous in self._proposals:
+            self._proposals.pop(previous).task.cancel()
+        self._last_notes[kind] = self._number
 
     def remove(self, node: str) -> None:
         """Propose to remove a member. It must be out of service."""
@@ -318,6 +375,7 @@ class LogWriter(CommandQueue):
         entry = proposal.entry
         proposal.data = entry.encode(self.replica.level)
         while True:
+            # A log that has lost entries must not get new ones in their place: see ``log_check``.
             await self.check.confirmed()
             proposal.proposed_at = clock()
             try:
@@ -335,7 +393,10 @@ class LogWriter(CommandQueue):
         """
         super().give_up(before)
         for number, proposal in list(self._proposals.items()):
-            if proposal.jobs and proposal.jobs[-1].submitted < before:
+            if not proposal.jobs:
+                continue
+            newest_job = proposal.jobs[-1]
+            if newest_job.submitted < before:
                 del self._proposals[number]
                 proposal.task.cancel()
                 self.done(proposal.jobs)
@@ -350,6 +411,7 @@ class LogWriter(CommandQueue):
         return Entry.decode(data)
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
+        """Handle entries that the follower has applied, and send receipts to the nodes that proposed them."""
         for applied in entries:
             self._process(applied)
             # Clients of another node wait for this one. An entry with a note has no clients.
@@ -359,10 +421,12 @@ class LogWriter(CommandQueue):
 
     def database_replaced(self) -> None:
         # A copy may contain commands of this node, but it does not contain their results.
+        """Give up all waiting commands, and continue at the index of the new database."""
         self.give_up(time.monotonic())
         self.service.database_replaced(self.replica.index, clock())
 
     def copy_ended(self) -> None:
+        """Stop asking the other nodes to keep the log for a copy of the database."""
         self.holds.own_copy.end()
 
     def fail(self, error: Exception) -> None:
@@ -379,51 +443,62 @@ class LogWriter(CommandQueue):
         self._entered_service.set()
 
     def set_halt(self, reason: str) -> None:
-        """Refuse all commands and leave service for this reason. An empty one ends this."""
+        """Refuse all commands and leave service for this reason. An empty reason ends the halt."""
         self.halt = reason
         self.refusal = reason or None
 
     def _process(self, applied: Applied) -> None:
         """Process the note of an entry that was applied. If this node has proposed it, store its results."""
-        entry = applied.entry
-        service = self.service
-        service.applied = applied.index
+        self.service.applied = applied.index
         if applied.skipped:
             return
-        mine = entry.writer == self._name
+
+        entry = applied.entry
+        is_mine = entry.writer == self._name
         if entry.note and entry.note["kind"] != "store":
-            self._levels.process_note(entry.note)
-            self.announcement.process_note(entry.note)
-            service.process_note(
-                applied.index, entry.note, clock(), mine=mine, valid=applied.valid, serving=applied.serving
-            )
-            if applied.valid and self._entered_service.is_set():  # other nodes have logged earlier changes
-                log_change(entry.note)
-            if entry.note["kind"] == "beat" and not mine:
-                self.replica.compare(entry.note["node"], entry.note["applied"], entry.note["hash"])
-        if not mine:
+            self._process_note(applied, is_mine=is_mine)
+        if not is_mine:
             return
-        if entry.note and entry.note["kind"] == "in" and not applied.valid:
-            raise IdTaken(
-                ID_TAKEN.format(id=service.me, address=self.replica.roster.members[service.me].address)
-            )
-        for earlier in [number for number in self._proposals if number < entry.number]:
-            self._propose_again(earlier)
+
+        overtaken = [number for number in self._proposals if number < entry.number]
+        for number in overtaken:
+            self._propose_again(number)
+
         proposal = self._proposals.pop(entry.number, None)
         if proposal is None:
-            return  # :meth:`give_up` has answered its clients
+            return  # it was given up, or its note was superseded
         proposal.task.cancel()
         self.check.answered(proposal.proposed_at)
         if not proposal.jobs:
             return
-        results = iter(applied.results)
+
+        results = iter(applied.results)  # barriers are not in the entry, and have none
         for job in proposal.jobs:
             if not isinstance(job.command, Barrier):
                 job.result, job.fault = next(results)
             elif not job.future.done():
                 job.future.set_result(None)
-        self._applied.append((applied.index, applied.serving, proposal.jobs))
+
+        # The clients must wait for the other nodes, but the entry no longer counts for MAX_ENTRIES.
+        self._unanswered.append((applied.index, applied.serving, proposal.jobs))
         self.landed()
+
+    def _process_note(self, applied: Applied, *, is_mine: bool) -> None:
+        """Pass a note to the parts that track the members. Raises Diverged, IdTaken and Removed."""
+        note = applied.entry.note
+        self._levels.process_note(note)
+        self.announcement.process_note(note)
+        self.service.process_note(
+            applied.index, note, clock(), mine=is_mine, valid=applied.valid, serving=applied.serving
+        )
+        if applied.valid and self._entered_service.is_set():  # other nodes have logged earlier changes
+            log_change(note)
+
+        if note["kind"] == "beat" and not is_mine:
+            self.replica.compare(note["node"], note["applied"], note["hash"])
+        if note["kind"] == "in" and is_mine and not applied.valid:
+            namesake = self.replica.roster.members[self.service.me]
+            raise IdTaken(ID_TAKEN.format(id=self.service.me, address=namesake.address))
 
     def _propose_again(self, number: int) -> None:
         """Propose the commands of an entry again, because a later entry has overtaken it."""
@@ -431,57 +506,77 @@ class LogWriter(CommandQueue):
         proposal.task.cancel()
         if proposal.jobs:
             self.again(proposal.jobs)
-        if number == self._notes.get("beat"):
+        if number == self._last_notes.get("beat"):
             self.service.beat_lost()
 
     # --- service and clocks -------------------------------------------------------------------------------
 
     def _tick(self) -> None:
-        """Answer commands that all nodes have applied, and propose notes that are due."""
+        """Answer finished commands, propose a note that is due, and decide whether to refuse writes."""
         now = clock()
         service = self.service
         self.clocks.update(now)
         service.must_stay_out = bool(self.clocks.fault or self.halt)
         self._answer_applied(now)
-        if self.replica.joined and (note := service.next_note(now)) is not None:
-            if note["kind"] in ("beat", "in"):
-                note |= self.announcement.heartbeat_values()
-                # Even an empty list tells the others that this release can heal.
-                note["healed"] = []
-            if note["kind"] == "beat":
-                applied = self.replica.hash(note["applied"])
-                note |= {"hash": applied, **self._levels.heartbeat_values(), **self._report()}
-            self._propose([], note)
+
+        if self.replica.joined:
+            note = service.next_note(now)
+            if note is not None:
+                self._add_heartbeat_values(note)
+                self._propose([], note)
         if service.is_serving(now):
             self._entered_service.set()
+
         self.standstill = self._messages.outage
         # A new node has no clients before it enters service, so a slow first election is not an outage.
         has_clients = not self._is_new or self._entered_service.is_set()
-        refusal = self.standstill if has_clients and service.is_cut_off(now) else None
-        if refusal != self.refusal and not self.has_failed and not self.halt:
-            if refusal is None:
-                log.warning("writes are accepted again: the cluster's log answers")
-            else:
-                log.error("writes are refused: %s", refusal)
-            self.refusal = refusal
+        has_outage = has_clients and service.is_cut_off(now)
+        refusal = self.standstill if has_outage else None
+        if refusal != self.refusal:
+            self._change_refusal(refusal)
         self._changed()
+
+    def _add_heartbeat_values(self, note: dict[str, Any]) -> None:
+        """Add the state of this node to a note, if it is a heartbeat or puts the node in service."""
+        if note["kind"] in ("beat", "in"):
+            note.update(self.announcement.heartbeat_values())
+            # Even an empty list tells the others that this release can heal.
+            note["healed"] = []
+        if note["kind"] == "beat":
+            note["hash"] = self.replica.hash(note["applied"])
+            note.update(self._levels.heartbeat_values())
+            note.update(self._report())
+
+    def _change_refusal(self, refusal: str | None) -> None:
+        """Refuse writes because of an outage of the log, or with ``None`` accept them again."""
+        if self.has_failed or self.halt:
+            return  # these refusals hold even if the log answers
+        if refusal is None:
+            log.warning("writes are accepted again: the cluster's log answers")
+        else:
+            log.error("writes are refused: %s", refusal)
+        self.refusal = refusal
 
     def _answer_applied(self, now: int) -> None:
         """Answer the commands that all nodes in service have applied."""
-        held, self._applied = self._applied, []
+        waiting = self._unanswered
+        self._unanswered = []
         answered = 0
-        for index, serving, jobs in held:
+        for index, serving, jobs in waiting:
             if self.service.has_all(index, serving, now):
                 self.answer(jobs)
                 answered += len(jobs)
             else:
-                self._applied.append((index, serving, jobs))
+                self._unanswered.append((index, serving, jobs))
+
         if answered:
+            # These clients will probably write again. A short wait lets their commands share one entry.
             self._expected_commands = len(self._pending) + answered
             self._return_timer.cancel()
             self._return_timer = self._loop.call_later(RETURN_DELAY, self._end_return_delay)
 
     def _end_return_delay(self) -> None:
+        """Stop waiting for the clients that were answered, and propose the commands that have arrived."""
         self._expected_commands = 0
         if not self._called:
             self._next()

@@ -1,4 +1,13 @@
-"""Copies of blobs on other nodes: finds the right nodes, and sends and deletes copies."""
+"""Finds the right nodes for the copies of a blob, and sends and deletes copies on other nodes.
+
+For each blob, ``placement`` puts the members in an order. The first ``storage.replicas`` are its *holders*,
+which should keep it. A member is *in service* while it keeps up with the cluster's log, and is *drained* if
+it hands its files over to the others. A *label* is data about the object that a backend stores with the file.
+
+:class:`Copy` is one transfer. It counts as durable only after the receiver has synced the file and answered.
+:class:`Copies` has what writes, reads and repair share. It deletes copies only in :meth:`Copies.drop`, whose
+caller must know that no object uses the blob.
+"""
 
 from __future__ import annotations
 
@@ -78,15 +87,16 @@ class Copy:
 
     async def finish(self) -> bool:
         """Wait until the copy is durable or has failed. Returns whether it is durable."""
-        await self.write(b"")
+        await self.write(b"")  # begins the request if there was no piece
         if self.fault is None:
             assert self._call is not None
             try:
                 await self._call.answer()
-                async for _ in self._call:
+                async for _ in self._call:  # read the reply to its end
                     pass
             except StorageFault as fault:
                 self.fault = fault
+
         if isinstance(self.fault, OutOfSpace):
             self._peer_space.note_refusal(self.member)
         self.is_durable = self.fault is None
@@ -111,7 +121,7 @@ class Copies:
         replicas: int,
         sync: int,
     ) -> None:
-        """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
+        """Keep ``replicas`` copies of each blob, of which a write waits for ``sync``."""
         self.membership = client.membership
         self.disk = disk
         self.free_space = free_space
@@ -122,20 +132,27 @@ class Copies:
         self.replicas = replicas
         self._sync = sync
         self.surplus = SurplusReporter(client)
-        self._placed: tuple[tuple[Member, ...], object, Placement] | None = None
+        self._placement: Placement | None = None
+        self._placement_members: tuple[Member, ...] = ()
+        self._placement_inputs: object = None
         self._background: set[asyncio.Task[Any]] = set()
 
     @property
     def placement(self) -> Placement:
         """The holders of all blobs, for the present members."""
         membership = self.membership
-        placed = self._placed
-        if placed is None or placed[0] is not membership.members:
-            basis = [member.id for member in membership.members], membership.draining, membership.sites
-            is_same = placed is not None and placed[1] == basis  # a node has only left or entered service
-            placement = placed[2] if placed and is_same else Placement(basis[0], self.replicas, *basis[1:])
-            placed = self._placed = membership.members, basis, placement
-        return placed[2]
+        # Each change of the membership replaces the tuple of members.
+        if self._placement is not None and self._placement_members is membership.members:
+            return self._placement
+
+        # A placement is costly, and stays the same if a node has only left or entered service.
+        ids = [member.id for member in membership.members]
+        inputs = ids, membership.draining, membership.sites
+        if self._placement is None or inputs != self._placement_inputs:
+            self._placement = Placement(ids, self.replicas, membership.draining, membership.sites)
+            self._placement_inputs = inputs
+        self._placement_members = membership.members
+        return self._placement
 
     @property
     def needed(self) -> int:
@@ -150,7 +167,10 @@ class Copies:
 
     def writes_for_others(self, name: str) -> bool:
         """Whether this node writes a blob for other holders. Its own copy then does not count."""
-        return self.is_leaving or not (self.placement.is_even or self.is_holder(name))
+        if self.is_leaving:
+            return True
+        # With even shares, a node chooses names of which it is a holder.
+        return not self.placement.is_even and not self.is_holder(name)
 
     def others(self, name: str) -> list[Member]:
         """The other members in order of preference for a blob: holders first, those out of service last."""
@@ -162,7 +182,7 @@ class Copies:
         """The other members in service, the holders of a blob first."""
         return (member for member in self.others(name) if self.membership.in_service(member.id))
 
-    async def reserves(self, wanted: int) -> list[Member]:
+    async def answering_out_of_service(self, wanted: int) -> list[Member]:
         """The other members that are out of service and answer. ``wanted``: the number that a write lacks.
 
         Their metadata may be old, but a copy on their disks is as durable as any other.
@@ -179,8 +199,10 @@ class Copies:
         ordered = [id for id in placement.order(name) if id in members]
         if not self.membership.sites:
             return ordered
+
         holders = [id for id in placement.holders(name) if id in members]
-        others = placement.across_zones(ordered[len(holders) :], [*having, *holders])
+        non_holders = ordered[len(holders) :]
+        others = placement.across_zones(non_holders, [*having, *holders])
         return holders + sorted(others, key=lambda id: id in self.membership.draining)
 
     def is_holder(self, name: str) -> bool:
@@ -201,15 +223,24 @@ class Copies:
         is_emergency: bool = False,
         is_healing: bool = False,
     ) -> Copy:
-        """A copy for another node. Its transfer begins with the first piece."""
-        facts = {
-            "size": size,
-            "label": label and label.hex(),
-            "last": int(is_emergency),
-            "healing": int(is_healing),
-        }
-        query = urlencode({key: value for key, value in facts.items() if value})
-        path = f"/blobs/{checked_name(name, BackendFailed)}?{query}".removesuffix("?")
+        """Prepare a copy for another node. Its transfer begins with the first piece.
+
+        The receiver allows more space with ``is_emergency``, and less with ``is_healing``: see
+        ``free_space``.
+        """
+        query: dict[str, int | str] = {}
+        if size:
+            query["size"] = size
+        if label:
+            query["label"] = label.hex()
+        if is_emergency:
+            query["last"] = 1
+        if is_healing:
+            query["healing"] = 1
+
+        path = f"/blobs/{checked_name(name, BackendFailed)}"
+        if query:
+            path += f"?{urlencode(query)}"
         return Copy(self._client, member, path, self.peer_space)
 
     async def open_at(self, source: Member | None, blob: Blob) -> BlobReader:
@@ -219,15 +250,18 @@ class Copies:
         return await RemoteReader.open(self._client, source, blob, 0, blob.size)
 
     async def read_label(self, name: str) -> bytes | None:
-        """The label of this node's copy, or of another one. Earlier releases answer with a fault."""
+        """The label of this node's copy, or else of another one. ``None`` if no node returns one."""
         if not is_blob_name(name):
             return None
-        if own := await self.disk.read_label(name):
-            return own
+        own_label = await self.disk.read_label(name)
+        if own_label:
+            return own_label
+
         for member in self.in_service(name):
-            with contextlib.suppress(StorageFault):
-                if label := await self._client.ask(member, "GET", f"/labels/{name}"):
-                    return bytes.fromhex(label)
+            with contextlib.suppress(StorageFault):  # earlier releases do not know the request
+                hex_label = await self._client.ask(member, "GET", f"/labels/{name}")
+                if hex_label:
+                    return bytes.fromhex(hex_label)
         return None
 
     async def send(
@@ -240,7 +274,8 @@ class Copies:
         label = await self.read_label(blob.name) if self.disk.keeps_labels else None
         copy = self.new(member, blob.name, blob.size, label, is_healing=is_healing)
         try:
-            await copy.write_from(await self.open_at(source, blob))
+            reader = await self.open_at(source, blob)
+            await copy.write_from(reader)
             await copy.finish()
         finally:
             copy.close()

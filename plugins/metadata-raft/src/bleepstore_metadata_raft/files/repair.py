@@ -1,20 +1,22 @@
-"""Moves copies to the nodes that should have them.
+"""Fetches the files that this node should have, and removes those that it should not have.
 
-In a round, a node compares the blobs in the metadata with its files. It first counts the differences, and
-then mends them. There is no queue that a crash could lose: every round finds again what is missing.
-``repair_schedule`` decides when a round starts.
+The last two hex digits of a blob's name, its *ending*, select one of 256 *slices*. Each slice has
+``storage.replicas`` *holders*: the nodes that should keep its blobs (``placement``).
+
+In a *round*, a node compares the blobs in the metadata with its files. It first counts the differences in all
+slices, and then repairs them. It stops early if the holders change. There is no queue that a crash could
+lose: each round finds the differences again. ``repair_schedule`` decides when a round starts.
 
 *missing*
-    This node is a holder and has no copy. It fetches one. Meanwhile no blob in the metadata can be deleted.
-    If it has no room, it has the next nodes store ``substitutes``. While one of its disks is missing, it
-    fetches nothing: the disk may return with the files.
+    This node is a holder and has no copy. It fetches one. If it has no space, the blob is *passed over*, and
+    the next nodes store ``substitutes``. While one of its disks is missing, the node fetches nothing, because
+    the disk may return with the files.
 *surplus*
-    This node has a copy and is not a holder (any more). It deletes the copy after all holders, or better
-    substitutes for full ones, have confirmed that theirs is durable, based on the same list of members.
-    During this time it tells other nodes that it has no copy, so that two nodes never rely on each other.
-*stranger*
-    The metadata does not contain the blob. The file is moved to ``trash/`` if no node has the blob in flight
-    and the current metadata does not know it either.
+    This node has a copy and is not a holder. It deletes the copy only after all holders, or better
+    substitutes for full ones, have confirmed their copies for the same list of members (``surplus_copies``).
+*unknown*
+    The metadata does not contain the blob. The file is moved to ``trash/``, but only if all nodes answer,
+    none of them is still writing the blob, and the up-to-date metadata does not know it either.
 """
 
 from __future__ import annotations
@@ -76,48 +78,55 @@ class Repair:
         self._layout = backend.membership.layout
         self._logs_faults = True
         self._deleting = asyncio.Lock()
-        self._rest = CopyCount()
-        """The blobs that this round could not mend."""
+        self._remaining = CopyCount()
+        """The differences that this round could not repair. It becomes :attr:`count` when the round ends."""
         self.count = CopyCount()
         """The differences that exist now, as far as the rounds know."""
-        self.fetched = self.deleted = self.failed = 0
-        """Results of the last round: numbers of blobs."""
+        self.fetched = 0
+        """Number of missing blobs that the last round has fetched."""
+        self.deleted = 0
+        """Number of surplus copies that it has deleted."""
+        self.failed = 0
+        """Number of missing blobs that it has failed to fetch."""
 
     async def round(self, counted: Callable[[], None] = lambda: None, *, dead: Collection[str] = ()) -> None:
-        """Compare all slices. Raises the errors of the engines.
+        """Count and repair the differences in all slices. Raises the errors of the engines.
 
-        ``counted`` is called when :attr:`count` is new. The round ends early if the holders change.
-        ``dead``: the members that cannot be substitutes any more. See ``healing``.
+        ``counted`` is called when :attr:`count` is new. The members in ``dead`` get no substitutes: see
+        ``healing``.
         """
         membership = self._backend.membership
         failed_before = self.failed
-        is_repeated, self._layout = self._layout == membership.layout, membership.layout
-        self._logs_faults = not (is_repeated and failed_before)
+        is_retry = failed_before > 0 and self._layout == membership.layout
+        self._logs_faults = not is_retry  # a retry would log the same blobs again
+        self._layout = membership.layout
         self.fetched = self.deleted = self.failed = 0
         if membership.me.id not in {member.id for member in membership.members}:
             return  # this node has not joined yet, or was removed
+
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
-        self._search, count = CopySearch(self._backend), CopyCount()
+        self._search = CopySearch(self._backend)
         self._substitutes = Substitutes(self._backend, self._search, dead)
-        ranges = []
-        async for endings, names in slice_ranges(self._backend, self._metadata):
-            if await self._count(endings, names, count):
-                ranges.append(endings)
-        # Only an attempt to fetch a blob shows that it has no copy. Until then the last result holds.
-        count.lost = min(self.count.lost, count.too_few)
-        count.unreachable = min(self.count.unreachable, count.too_few - count.lost)
-        count.fault = self.count.fault
-        self.count, self._rest = count, CopyCount(kept=count.kept)
+
+        ranges_to_repair = await self._count_all()
+        self._remaining = CopyCount(kept=self.count.kept)
         counted()
-        for endings in ranges:
+
+        for endings in ranges_to_repair:
             if not self._is_outdated:
-                await self._mend(endings)
+                await self._repair_range(endings)
         if not self._is_outdated:
-            self.count = self._rest
-        if created := self._substitutes.created:
+            self.count = self._remaining
+        self._report_round(failed_before)
+
+    def _report_round(self, failed_before: int) -> None:
+        """Log what has changed, and ask the other nodes for a round if there are new substitutes."""
+        created = self._substitutes.created
+        if created:
             log.info("repair: sent %d blobs to other nodes, because this node has no room for them", created)
-            for member in membership.others:  # their copies may be surplus now
+            for member in self._backend.membership.others:  # their copies may be surplus now
                 self._backend.copies.notes.remind(member.id)
+
         if self.fetched or self.deleted or self.failed != failed_before:
             log.info(
                 "repair: fetched %d blobs, deleted %d that belong on other nodes, could not fetch %d",
@@ -128,10 +137,11 @@ class Repair:
 
     @property
     def _is_outdated(self) -> bool:
+        """Whether the holders have changed since the round began."""
         return self._layout != self._backend.membership.layout
 
     async def _compare(self, endings: range, names: set[str]) -> Comparison:
-        """``names``: the files of this node in the slices ``endings``."""
+        """Compare the rows of the slices ``endings`` with ``names``, the files of this node in them."""
         comparison = Comparison()
         seen = set[str]()
         async for blob in self._metadata.blobs(endings):
@@ -139,7 +149,8 @@ class Repair:
             is_holder = self._backend.copies.is_holder(blob.name)
             if blob.name in seen or not (is_here or is_holder):
                 continue
-            seen.add(blob.name)
+            seen.add(blob.name)  # several rows may share a blob
+
             if not is_here:
                 comparison.missing.append(blob)
             elif not is_holder:
@@ -151,8 +162,23 @@ class Repair:
         comparison.unreferenced = names - seen
         return comparison
 
-    async def _count(self, endings: range, names: set[str], count: CopyCount) -> bool:
-        """Add the slices ``endings`` to a count. Returns whether there is something to mend."""
+    async def _count_all(self) -> list[range]:
+        """Replace :attr:`count` by a new count. Returns the ranges of slices that need repair."""
+        count = CopyCount()
+        ranges_to_repair = []
+        async for endings, names in slice_ranges(self._backend, self._metadata):
+            if await self._count_range(endings, names, count):
+                ranges_to_repair.append(endings)
+
+        # Only an attempt to fetch a blob shows that it has no copy. Until then the last result holds.
+        count.lost = min(self.count.lost, count.too_few)
+        count.unreachable = min(self.count.unreachable, count.too_few - count.lost)
+        count.fault = self.count.fault
+        self.count = count
+        return ranges_to_repair
+
+    async def _count_range(self, endings: range, names: set[str], count: CopyCount) -> bool:
+        """Add the slices ``endings`` to a count. Returns whether there is something to repair."""
         comparison = await self._compare(endings, names)
         count.kept += comparison.kept
         count.surplus += len(comparison.surplus)
@@ -162,17 +188,16 @@ class Repair:
     async def _count_missing(
         self, count: CopyCount, blobs: Sequence[Blob], copies: Mapping[str, int]
     ) -> None:
+        """Add missing blobs to a count. ``copies`` has their numbers of copies on other nodes."""
         has_all_disks = not await self._backend.missing_disks()
         async for blob in in_turns(blobs):
-            if (
-                has_all_disks
-                and copies[blob.name]
-                and not await self._backend.copies.free_space.fits(blob.size)
-            ):
+            could_fetch = has_all_disks and copies[blob.name] > 0
+            if could_fetch and not await self._backend.copies.free_space.fits(blob.size):
                 count.add_passed_over(blob.size)
             else:
                 count.missing += 1
-            count.too_few += copies[blob.name] < self._backend.copies.replicas
+            if copies[blob.name] < self._backend.copies.replicas:
+                count.too_few += 1
 
     async def _in_batches(
         self, missing: Sequence[Blob], work: Callable[[Sequence[Blob], Mapping[str, int]], Awaitable[None]]
@@ -184,6 +209,8 @@ class Repair:
         """
         without_copy: list[Blob] = []
         for batch in batches(missing, BATCH):
+            # Begin to read before the lookup. If an object is deleted after it, the other nodes then keep
+            # their copies, and the blob does not seem lost.
             with self._metadata.reading():
                 deleted = await self._metadata.garbage_among([blob.name for blob in batch])
                 absent = [
@@ -196,18 +223,23 @@ class Repair:
                 await work([blob for blob in absent if copies[blob.name]], copies)
             if self._is_outdated:
                 return
+
         if without_copy:
             with self._metadata.reading():
-                holders = await self._metadata.holders([blob.name for blob in without_copy])
-                copies = {holder.blob: 0 for holder in holders}
-                await work([blob for blob in without_copy if blob.name in copies], copies)
+                references = await self._metadata.holders([blob.name for blob in without_copy])
+                copies = {reference.blob: 0 for reference in references}
+                still_used = [blob for blob in without_copy if blob.name in copies]
+                await work(still_used, copies)
 
-    async def _mend(self, endings: range) -> None:
-        comparison = await self._compare(endings, await stored_names(self._backend, endings))
+    async def _repair_range(self, endings: range) -> None:
+        # Compare again, because the comparisons of all ranges may not fit in memory together.
+        names = await stored_names(self._backend, endings)
+        comparison = await self._compare(endings, names)
+
         await self._in_batches(comparison.missing, self._fetch)
         for batch in batches(comparison.surplus, BATCH):
-            await self._let_go(batch)
-        await self._remove_strangers(endings, comparison.unreferenced)
+            await self._delete_surplus_batch(batch)
+        await self._trash_unknown_files(endings, comparison.unreferenced)
 
     async def _fetch(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
         """Fetch blobs, those with the fewest copies first."""
@@ -216,30 +248,34 @@ class Repair:
         if await self._backend.missing_disks():
             self._leave_missing(copies[blob.name] for blob in blobs)
             return
-        without_room: list[Blob] = []
+
+        without_space: list[Blob] = []
 
         async def fetch(blob: Blob) -> None:
             if await self._backend.has(blob):  # its disk has just returned
-                self._rest.kept += 1
+                self._remaining.kept += 1
             elif not await self._fetch_one(blob, copies[blob.name]):
-                without_room.append(blob)
+                without_space.append(blob)
 
         by_urgency = sorted(blobs, key=lambda blob: copies[blob.name])
         await for_each(by_urgency, fetch, until=lambda: self._is_outdated)
-        await self._pass_over(without_room, copies)
+        await self._pass_over(without_space, copies)
 
     def _leave_missing(self, copies: Iterable[int]) -> None:
         """Count blobs that may be on a missing disk. ``copies``: their numbers on other nodes."""
         for number in copies:
-            self._rest.missing += 1
-            self._rest.too_few += number < self._backend.copies.replicas
-            self._rest.unreachable += not number
+            self._remaining.missing += 1
+            if number < self._backend.copies.replicas:
+                self._remaining.too_few += 1
+            if number == 0:
+                self._remaining.unreachable += 1
 
     async def _pass_over(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
-        """Give blobs for which this node has no room their copies on other nodes."""
+        """Have other nodes store substitutes of the blobs for which this node has no space."""
         replicas = self._backend.copies.replicas
-        rest = self._rest
-        # Enough copies may be on a drained node, or in one zone.
+        remaining = self._remaining
+
+        # The number of copies is not enough to know if some may be on a drained node, or all in one zone.
         checks_all = bool(self._backend.membership.draining or self._backend.membership.sites)
         unsure = {blob.name: blob for blob in blobs if checks_all or copies[blob.name] < replicas}
         having = await self._search.having(list(unsure.values()))
@@ -247,21 +283,22 @@ class Repair:
         async def provide(name: str) -> None:
             created = await self._substitutes.provide(unsure[name], having[name])
             if len(having[name]) + created < replicas:
-                rest.too_few += 1
+                remaining.too_few += 1
             elif copies[name] < replicas:
                 self.count.too_few = max(self.count.too_few - 1, 0)
 
         await for_each(unsure, provide, until=lambda: self._is_outdated)
-        rest.fault = rest.fault or self._substitutes.fault
+        remaining.fault = remaining.fault or self._substitutes.fault
         for blob in blobs:
-            rest.add_passed_over(blob.size)
+            remaining.add_passed_over(blob.size)
 
     async def _fetch_one(self, blob: Blob, copies: int) -> bool:
-        """Returns False if another node has the blob, and this node has no room for it."""
+        """Try to fetch a blob, and count the success or failure.
+
+        Returns False only if another node has the blob, and this node has no space for it.
+        """
         if copies and not await self._backend.copies.free_space.fits(blob.size):
             return False
-        has_too_few = copies < self._backend.copies.replicas
-        rest = self._rest
         try:
             await self._backend.replace(blob, BlobMissing(blob.name))
         except OutOfSpace:
@@ -269,52 +306,80 @@ class Repair:
         except StorageFault as fault:
             if self._logs_faults:
                 log.warning("blob %s is missing on this node and cannot be fetched: %s", blob.name, fault)
-            self.failed += 1
-            is_lost = isinstance(fault, BlobMissing | Damaged)
-            rest.missing += 1
-            rest.too_few += has_too_few or is_lost
-            if is_lost:
-                rest.lost += 1
-            elif isinstance(fault, Unavailable) and not copies:
-                rest.unreachable += 1
-            else:
-                self.count.fault = rest.fault = str(fault)
-            self.count.lost = max(self.count.lost, rest.lost)
-            self.count.unreachable = max(self.count.unreachable, rest.unreachable)
+            self._count_failure(fault, copies)
         else:
-            self.fetched += 1
-            rest.kept += 1
-            # Later writes are not in the count, so it must not reach 0 before the round ends.
-            self.count.missing = max(self.count.missing - 1, min(self.count.missing, 1))
-            self.count.too_few = max(self.count.too_few - has_too_few, 0)
+            self._count_success(copies)
         return True
 
-    async def _let_go(self, blobs: Sequence[Blob]) -> None:
+    def _count_failure(self, fault: StorageFault, copies: int) -> None:
+        """Count a blob that could not be fetched. ``copies`` is the number that other nodes had reported."""
+        remaining = self._remaining
+        is_lost = isinstance(fault, BlobMissing | Damaged)
+        self.failed += 1
+        remaining.missing += 1
+        if is_lost or copies < self._backend.copies.replicas:
+            remaining.too_few += 1
+
+        if is_lost:
+            remaining.lost += 1
+        elif isinstance(fault, Unavailable) and not copies:
+            remaining.unreachable += 1
+        else:
+            remaining.fault = str(fault)
+            self.count.fault = remaining.fault
+
+        # The status shows losses at once, and not only after the round.
+        self.count.lost = max(self.count.lost, remaining.lost)
+        self.count.unreachable = max(self.count.unreachable, remaining.unreachable)
+
+    def _count_success(self, copies: int) -> None:
+        """Count a blob that was fetched. ``copies`` is the number that other nodes had reported."""
+        self.fetched += 1
+        self._remaining.kept += 1
+        # Later writes are not in the count, so it must not reach 0 before the round ends.
+        if self.count.missing > 1:
+            self.count.missing -= 1
+        if copies < self._backend.copies.replicas:
+            self.count.too_few = max(self.count.too_few - 1, 0)
+
+    async def _delete_surplus_batch(self, blobs: Sequence[Blob]) -> None:
+        """Delete surplus copies, and count those that a later round must try again."""
         if self._is_outdated:
             return
         result = await self.delete_surplus(blobs, self._search)
-        is_draining = self._backend.membership.me.id in self._backend.membership.draining
-        done = result.deleted + (0 if is_draining else result.substitutes)
         self.deleted += result.deleted
-        self._rest.surplus += len(blobs) - done
-        self.count.surplus = max(self.count.surplus - done, self._rest.surplus)
+
+        settled = result.deleted
+        is_draining = self._backend.membership.me.id in self._backend.membership.draining
+        if not is_draining:  # a drained node must also hand over its substitutes
+            settled += result.substitutes
+        self._remaining.surplus += len(blobs) - settled
+        self.count.surplus = max(self.count.surplus - settled, self._remaining.surplus)
 
     async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> SurplusDeletion:
-        """Delete the copies that other nodes make unnecessary, also outside of a round."""
+        """Delete the copies that other nodes make unnecessary. This may be called outside of a round."""
+        # One at a time: the end of a deletion clears marks in ``being_deleted`` that another may still need.
         async with self._deleting:
-            surplus_copies = SurplusDeletion(self._backend, search, blobs)
-            await surplus_copies.run()
-        return surplus_copies
+            deletion = SurplusDeletion(self._backend, search, blobs)
+            await deletion.run()
+        return deletion
 
-    async def _remove_strangers(self, endings: range, names: Collection[str]) -> None:
-        """Move files to ``trash/`` that no object will ever use."""
+    async def _trash_unknown_files(self, endings: range, names: Collection[str]) -> None:
+        """Move those of these files to ``trash/`` that no object uses or will ever use."""
         if not names:
             return
+
         # After a fault the next round tries again.
         with contextlib.suppress(StorageFault, MetadataBusy, MetadataUnavailable):
-            strangers = set(names) - set(await self._backend.in_flight())
+            # A write is in flight until it is committed. So ask for these writes first, then catch up with
+            # the log, and then look for rows. In any other order, a write that commits in between is missed,
+            # and loses its file.
+            in_flight = await self._backend.in_flight()
+            unknown = set(names) - set(in_flight)
             await self._metadata.current()
-            strangers -= await self._metadata.known(list(strangers))
-            for name in strangers & set(await self._disk.names(endings)):
-                moved = await self._disk.set_aside(name, Aside.TRASH)
-                log.warning("blob %s belongs to no object and was moved to %s", name, moved)
+            unknown -= await self._metadata.known(list(unknown))
+
+            still_stored = set(await self._disk.names(endings))
+            for name in unknown & still_stored:
+                destination = await self._disk.set_aside(name, Aside.TRASH)
+                log.warning("blob %s belongs to no object and was moved to %s", name, destination)

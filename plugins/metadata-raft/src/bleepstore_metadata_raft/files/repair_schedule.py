@@ -1,16 +1,23 @@
 """Starts the rounds of ``repair``, and knows whether their count can be trusted.
 
-The count is outdated, and a round starts at once or after a short delay,
+The *holders* of a file are the nodes that should keep it. A *round* first counts the files that this node
+lacks or should not have, and then fetches or deletes them. This module only decides when. It also runs
+``healing``, which replaces the copies of nodes that stay down, and publishes the counts as metrics.
+
+The count is *outdated*, and a round starts at once or after a short delay,
 
 - when the node starts, or returns to service,
 - when the holders change, because a member was added, removed, replaced or drained,
 - when another node says that this one lacks the copy of a write,
 - when one of a few sample files has vanished from the disk,
-- when one of its disks is missing, returns or is forgotten.
+- when one of its disks is missing, returns, or is forgotten by the operator.
 
 A round also starts after another node has left service or returned, as long as files are missing or wait for
 other nodes, when another node waits for this one, and otherwise once a day. Rounds are rare while the node
-can only wait for room or for a disk.
+can only wait for free space or for a disk.
+
+Any process of this node can leave a *note* for a member (``copy_notes``), which this module delivers. If a
+copy is *owed* to the member, its count is outdated. A *reminder* only asks it for another round.
 """
 
 from __future__ import annotations
@@ -34,7 +41,7 @@ from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 IDLE_INTERVAL = 24 * 60 * 60.0
 """Seconds between two rounds if there is nothing to repair."""
 DELAYS = (2.0, 10.0)
-"""Seconds before a round is repeated. The delay grows while rounds mend nothing."""
+"""Minimum and maximum seconds before a round is repeated. The delay doubles while rounds repair nothing."""
 REST = 4
 """A delay is at least this many times as long as the last count took."""
 MAX_REST = 60.0
@@ -44,7 +51,7 @@ WAITING_DELAY = 60.0
 WAITING_REST = 20
 """In that state, a delay is also at least this many times as long as the last count took."""
 POLL_INTERVAL = 1.0
-"""Seconds between two looks at the notes of the other processes."""
+"""Seconds between two checks of the disks and the notes."""
 
 
 class RepairSchedule:
@@ -59,23 +66,26 @@ class RepairSchedule:
         self.fetching = Progress()
         self.draining = Progress()
         self._membership = backend.membership
-        self._requests = 0
+        self._recount_requests = 0
         """Number of calls of :meth:`recount`."""
         self._counted: object = None
         """The value of :attr:`_causes` at the beginning of the last count."""
         self._wake = asyncio.Event()
-        self.is_idle = self._is_due = False
+        self.is_idle = False
+        """Whether the last round has ended."""
+        self._is_due = False
+        """Whether another round is wanted, even if the count shows no work."""
         self.outdated_counts = 0
         """The number of counts in a row that were already outdated at their end."""
         self.began_empty: bool | None = None
         """Whether most files were missing at the first count. ``file_gate`` resets it after its wait."""
         self.stalled_since: float | None = None
         """The time since which rounds fail to fetch files, and the number of these files has not fallen."""
-        self._shared: Sequence[Measure] | None = None
+        self._shared_measures: Sequence[Measure] | None = None
         self._disks: dict[str, bool] = {}
         """Whether each disk that may have files was missing at the last look, by path."""
         self._has_space = False
-        """Whether there is room again for files that were passed over."""
+        """Whether there is space again for files that were passed over because the node was full."""
 
     @property
     def missing_disks(self) -> list[str]:
@@ -83,17 +93,20 @@ class RepairSchedule:
 
     @property
     def _is_waiting(self) -> bool:
-        """Whether another round would mend nothing before the node has room, or has its disks."""
+        """Whether another round would repair nothing before the node has free space, or has its disks."""
         count = self.repair.count
         if count.surplus or self.is_draining:
             return False
         if self.missing_disks:
-            return bool(count.missing)
-        return bool(count.passed_over) and not (count.missing or count.fault or self._has_space)
+            return count.missing > 0
+        if count.missing or count.fault:
+            return False
+        return count.passed_over > 0 and not self._has_space
 
     @property
     def _causes(self) -> object:
-        return self._requests, self._membership.layout
+        """A value that changes with each event that outdates the count."""
+        return self._recount_requests, self._membership.layout
 
     @property
     def is_current(self) -> bool:
@@ -105,8 +118,8 @@ class RepairSchedule:
         return self._membership.me.id in self._membership.draining
 
     def recount(self) -> None:
-        """This node may lack copies. Distrust the count until the next round."""
-        self._requests += 1
+        """Mark the count as outdated and start a round, because this node may lack copies."""
+        self._recount_requests += 1
         self._wake.set()
         self.healing.repeat()
 
@@ -118,38 +131,47 @@ class RepairSchedule:
 
     async def settle(self, seconds: float) -> None:
         """Look for vanished files, and give a round that is needed or under way some time to end."""
-        await self._look_at_disks()
+        await self._check_disks()
         if await self.backend.has_lost_sample():
             self.recount()
-            if self.healing.dead:  # only their senders can miss the substitutes that were on the disk
-                for member in self._membership.others:
-                    self.backend.copies.notes.remind(member.id)
+            if self.healing.dead:
+                # The disk may have had copies in place of a dead node's. Only their senders notice the loss.
+                self._remind_others()
+
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while not (self.is_current and self.is_idle):  # noqa: ASYNC110
                     await asyncio.sleep(0.02)
         self._publish()
 
-    async def _look_at_disks(self) -> None:
-        """Count again if files may have vanished or returned with a disk, and go on if there is room."""
+    def _remind_others(self) -> None:
+        for member in self._membership.others:
+            self.backend.copies.notes.remind(member.id)
+
+    def _have_others_recount(self) -> None:
+        for member in self._membership.others:
+            self.backend.copies.notes.owe(member.id, has_too_few=False)
+
+    async def _check_disks(self) -> None:
+        """Count again if files may have vanished or returned with a disk. Stop waiting if there is space."""
         try:
             disks = await self.backend.disks()
         except StorageFault:
             return
-        before = self._disks
+
+        forgotten = self._disks.keys() - {disk.path for disk in disks}
         missing_before = self.missing_disks
         self._disks = {disk.path: bool(disk.fault) for disk in disks if disk.state != "drained"}
-        is_forgotten = not before.keys() <= {disk.path for disk in disks}
-        if is_forgotten or missing_before != self.missing_disks:
+        if forgotten or missing_before != self.missing_disks:
             self.recount()
-        if is_forgotten:  # the disk may have had substitutes, which only their holders miss
-            for member in self._membership.others:
-                self.backend.copies.notes.owe(member.id, has_too_few=False)
+        if forgotten:
+            # The disk may have had copies in place of other holders'. Only these holders notice the loss.
+            self._have_others_recount()
+
         count = self.repair.count
         free_space = self.backend.copies.free_space
-        self._has_space = bool(count.passed_over) and await free_space.fits(
-            count.smallest + free_space.kept // 8
-        )
+        margin = free_space.kept // 8
+        self._has_space = count.passed_over > 0 and await free_space.fits(count.smallest + margin)
         if self._has_space:
             self._wake.set()
 
@@ -157,78 +179,104 @@ class RepairSchedule:
         """Repeat rounds until cancelled. Raises the errors of the engines."""
         self.recount()
         copies = self.backend.copies
-        if copies.needed < copies.replicas:  # this node may have stopped while it sent copies
-            for member in self._membership.others:
-                copies.notes.owe(member.id, has_too_few=False)
-        loops = self._rounds(), self._watch(), self._poll(), self.healing.run()
+        if copies.needed < copies.replicas:
+            # Writes are acknowledged before their last copies, and this node may have stopped in between.
+            self._have_others_recount()
+
+        loops = self._run_rounds(), self._watch_members(), self._poll(), self.healing.run()
         tasks = [asyncio.create_task(loop) for loop in loops]
         try:
-            for task in (await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0]:
-                task.result()
+            ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            for task in ended:
+                task.result()  # raises its error
         finally:
-            self.recount()
+            self.recount()  # nothing keeps the count up to date from now on
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)
 
-    async def _rounds(self) -> None:
+    async def _run_rounds(self) -> None:
         repair = self.repair
-        delay = DELAYS[0]
+        delay = min(DELAYS)
         layout = self._membership.layout
         while True:
             # Other processes learn about new holders a moment later. A second round finds their writes.
-            self._is_due = is_first = layout != self._membership.layout
-            layout, seconds = self._membership.layout, await self._round()
-            ended = monotonic()
-            rest = min(REST * seconds, MAX_REST)
-            has_mended = self._is_due or repair.fetched or repair.deleted
-            delay = DELAYS[0] if has_mended else min(2 * delay, DELAYS[1])
+            has_new_holders = layout != self._membership.layout
+            self._is_due = has_new_holders
+            layout = self._membership.layout  # before the round, so that a change during it is noticed
+            counting_seconds = await self._run_round()
+            ended_at = monotonic()
+
+            rest = min(REST * counting_seconds, MAX_REST)
+            min_delay, max_delay = DELAYS
+            if self._is_due or repair.fetched or repair.deleted:
+                delay = min_delay
+            else:
+                delay = min(2 * delay, max_delay)
+
+            # Each event can change the length of the pause. New holders end it at once.
             while layout == self._membership.layout:
                 self._wake.clear()
                 if not self.is_current:
-                    wait = max(rest, POLL_INTERVAL)
-                elif self._is_waiting and not is_first:
-                    wait = max(WAITING_REST * seconds, WAITING_DELAY)
-                elif self._is_due or self._files_to_move or repair.count.passed_over or self.is_draining:
-                    wait = max(rest, delay)
+                    pause = max(rest, POLL_INTERVAL)
+                elif self._is_waiting and not has_new_holders:
+                    pause = max(WAITING_REST * counting_seconds, WAITING_DELAY)
+                elif self._is_due or self._has_work:
+                    pause = max(rest, delay)
                 else:
-                    wait = IDLE_INTERVAL
-                    delay = DELAYS[0]
-                if (left := ended + wait - monotonic()) <= 0:
+                    pause = IDLE_INTERVAL
+                    delay = min_delay
+
+                seconds_left = ended_at + pause - monotonic()
+                if seconds_left <= 0:
                     break
-                await is_set_within(self._wake, left)
+                await is_set_within(self._wake, seconds_left)
+
+    @property
+    def _has_work(self) -> bool:
+        return self._files_to_move > 0 or self.repair.count.passed_over > 0 or self.is_draining
 
     @property
     def _files_to_move(self) -> int:
         return self.repair.count.missing + self.repair.count.surplus
 
-    async def _round(self) -> float:
-        """Returns the seconds that counting has taken."""
-        causes = self._causes
-        began = monotonic()
-        seconds = 0.0
+    async def _run_round(self) -> float:
+        """Run one round. Returns the seconds that counting has taken."""
+        causes = self._causes  # before the count, which may miss the effects of later events
+        began_at = monotonic()
+        counting_seconds = 0.0
 
         def counted() -> None:
-            nonlocal seconds
-            self._counted, seconds = causes, monotonic() - began
+            nonlocal counting_seconds
+            counting_seconds = monotonic() - began_at
+            self._counted = causes
             if self.began_empty is None:
                 self.began_empty = self.repair.count.missing > self.repair.count.kept
-            self.outdated_counts = 0 if self.is_current else self.outdated_counts + 1
+            if self.is_current:
+                self.outdated_counts = 0
+            else:
+                self.outdated_counts += 1
             self._publish()
 
-        self.is_idle, failed_before = False, self.repair.failed
+        failed_before = self.repair.failed
+        self.is_idle = False
         await self.repair.round(counted, dead=self.healing.replaced)
         self.is_idle = True
         self._has_space = False
-        if self.stalled_since is None or self.repair.failed < failed_before or not self.repair.failed:
-            self.stalled_since = monotonic() if self.repair.failed else None
-        if self.repair.fetched:  # substitutes do not ask a full holder again
-            for member in self._membership.others:
-                self.backend.copies.notes.remind(member.id)
-        self._publish()
-        return seconds
 
-    async def _watch(self) -> None:
+        if not self.repair.failed:
+            self.stalled_since = None
+        elif self.stalled_since is None or self.repair.failed < failed_before:
+            self.stalled_since = monotonic()
+
+        if self.repair.fetched:
+            # Nodes that kept copies while this one was full can delete them now, but do not ask again.
+            self._remind_others()
+        self._publish()
+        return counting_seconds
+
+    async def _watch_members(self) -> None:
+        """Request a round whenever the members change, or which of them are in service or drained."""
         membership = self._membership
         while True:
             was_in_service = membership.in_service(membership.me.id)
@@ -239,17 +287,21 @@ class RepairSchedule:
             self.repeat()
 
     async def _poll(self) -> None:
+        """Regularly check the disks, publish the metrics, and deliver the notes."""
         notes = self.backend.copies.notes
         while True:
-            await self._look_at_disks()
+            await self._check_disks()
             self._publish()
-            members = notes.owed()
-            answers = await asyncio.gather(*(self._tell(id, writes) for id, writes in members.items()))
+
+            owed = notes.owed()
+            requests = [self._request_recount(id, writes) for id, writes in owed.items()]
+            results = await asyncio.gather(*requests)
             await asyncio.gather(*map(self._remind, notes.take_reminders()))
-            # The notes stay a moment longer. Otherwise a status could miss them on both nodes.
+
+            # Delete the notes only after the pause. Otherwise a status could miss the lack on both nodes.
             await asyncio.sleep(POLL_INTERVAL)
-            for member, is_told in zip(members, answers, strict=True):
-                if is_told:
+            for member, is_delivered in zip(owed, results, strict=True):
+                if is_delivered:
                     notes.end_telling(member)
 
     async def _remind(self, id: str) -> None:
@@ -261,24 +313,31 @@ class RepairSchedule:
                 try:
                     await self.backend.client.ask(member, "POST", "/recount?later=1")
                 except Unavailable:
-                    self.backend.copies.notes.remind(id)
+                    self.backend.copies.notes.remind(id)  # the next poll tries again
                 except StorageFault:
                     return  # an earlier release, which repeats its rounds without a request
 
-    async def _tell(self, id: str, writes: int) -> bool:
-        """Ask a holder to count its files again. Returns whether nothing more needs to be done."""
+    async def _request_recount(self, id: str, writes: int) -> bool:
+        """Ask a holder to count its files again. Returns whether its note can be deleted.
+
+        ``writes`` is the number of writes that have too few copies because of this holder.
+        """
+        # Set the note aside first. Later writes need a new one, because the count may miss them.
         self.backend.copies.notes.begin_telling(id)
         if id == self._membership.me.id:
             if writes or not self.repair.count.kept:
                 self.recount()
             elif len(self._membership.members) >= self.backend.copies.replicas:
                 self.repeat()
+
         try:
             for member in self._membership.others:
                 if member.id == id:
                     await self.backend.client.ask(member, "POST", "/recount")
-        except StorageFault as fault:
-            return isinstance(fault, OtherRelease)  # it fetches the copies with its next round
+        except OtherRelease:
+            return True  # it does not know the request, and fetches the copies with its next round
+        except StorageFault:
+            return False
         return True
 
     @property
@@ -286,7 +345,19 @@ class RepairSchedule:
         """Files of which this node is a holder, and that have fewer copies than ``storage.replicas``."""
         count = self.repair.count
         has_few_members = len(self._membership.members) < self.backend.copies.replicas
-        return count.too_few + (count.kept if has_few_members else 0)
+        if has_few_members:
+            return count.too_few + count.kept
+        return count.too_few
+
+    def _seconds_left(self, to_heal: int, now: float) -> float | None:
+        """Estimate the time for draining or fetching, or else for healing. ``None``: it is unknown."""
+        progress = self.draining if self.is_draining else self.fetching
+        seconds = progress.seconds_left(now)
+        if to_heal and not seconds:
+            if self.healing.obstacles:
+                return None
+            seconds = self.healing.progress.seconds_left(now)
+        return round(seconds) if seconds else seconds
 
     def _publish(self) -> None:
         """Update the progress, and share the gauges with the other processes."""
@@ -295,11 +366,10 @@ class RepairSchedule:
         notes = self.backend.copies.notes
         self.fetching.update(count.missing, now)
         self.draining.update(count.surplus if self.is_draining else 0, now)
-        seconds = (self.draining if self.is_draining else self.fetching).seconds_left(now)
         to_heal = self.healing.left or 0
         self.healing.progress.update(to_heal, now)
-        if to_heal and not seconds:
-            seconds = None if self.healing.obstacles else self.healing.progress.seconds_left(now)
+        seconds_left = self._seconds_left(to_heal, now)
+
         owed = notes.owed() - self.healing.healed_writes
         values = {
             "files_with_too_few_copies": (
@@ -313,13 +383,13 @@ class RepairSchedule:
             "files_to_move": (self._files_to_move, "Files that this node must fetch or hand over."),
             "files_passed_over": (count.passed_over, "Files that this node should have and has no room for."),
             "files_counted": (int(self.is_current), "1 if the counts of files are current, otherwise 0."),
-            "repair_left_seconds": (seconds and round(seconds), "Estimated time until the files are moved."),
+            "repair_left_seconds": (seconds_left, "Estimated time until the files are moved."),
         }
         measures = [
             Measure(name=name, value=value, help=text)
             for name, (value, text) in values.items()
             if value is not None
         ]
-        if measures != self._shared:
+        if measures != self._shared_measures:
             notes.share(measures)
-            self._shared = notes.measures()
+            self._shared_measures = notes.measures()  # if the write has failed, the next call repeats it

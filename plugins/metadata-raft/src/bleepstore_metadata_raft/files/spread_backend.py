@@ -1,8 +1,18 @@
-"""The storage backend of a cluster: this node's disk, and copies on others.
+"""The storage backend of a cluster: this node's disk, and copies on other nodes.
 
-A write goes to this disk and to other nodes at once (``spread_blob``). A read uses this disk if it can, and
-else another node (``spread_reader``). ``repair`` moves copies to the nodes that should have them. These nodes
-follow from the name of a blob and the members (``placement``), and are not stored.
+The last two hex digits of a blob's name select its *slice*. The slice and the list of members determine its
+*holders*, the nodes that should keep it (``placement``). No row stores where a blob is.
+
+- A write goes to this disk and to other nodes at once (``spread_blob``). It is refused if too few nodes
+  answer or have space for ``storage.sync`` copies.
+- A read uses this disk if it can, and otherwise another node (``spread_reader``). A blob is reported as
+  missing only if all members have answered that they lack it.
+- A damaged copy is moved to quarantine and replaced, but only after another node's copy has been opened.
+- A deletion removes only this node's copy, because each node deletes its own garbage.
+
+A write is *in flight* until it is committed or discarded, and is *abandoned* if its process has died before
+that. Recovery asks for the abandoned writes, and deletes those that the metadata does not know. Only such a
+deletion removes the copies on all nodes. While any node does not answer, no write counts as abandoned.
 """
 
 from __future__ import annotations
@@ -57,13 +67,14 @@ class SpreadBackend(ForwardingBackend):
         replicas: int,
         sync: int,
     ) -> None:
-        """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
+        """Wrap ``disk``. Each blob gets ``replicas`` copies, of which a write waits for ``sync``."""
         super().__init__(disk)
         self.membership = client.membership
         self.client = client
         self.copies = Copies(disk, client, notes, free_space, replicas=replicas, sync=sync)
         """The copies on other nodes."""
         self._abandoned: set[str] = set()
+        """The last result of :meth:`abandoned`."""
         self._being_replaced: set[str] = set()
         self._copy_locks: dict[str, asyncio.Future[None]] = {}
         self._samples: dict[str, Blob] = {}
@@ -73,23 +84,35 @@ class SpreadBackend(ForwardingBackend):
     # --- blobs ------------------------------------------------------------------------------------------
 
     def new_name(self, proposed: str) -> str:
-        """A name in a slice that this node holds, so that one copy is written without the network.
-
-        If the shares of the nodes differ, any slice is taken: the clients would otherwise decide the shares.
-        """
+        """Move a name into a slice that this node holds, so that one copy is written without the network."""
         placement = self.copies.placement
-        own = placement.slices(self.membership.me.id) if placement.is_even else ()
-        return f"{proposed[:-2]}{own[int(proposed[-6:], 16) % len(own)]:02x}" if own else proposed
+        if not placement.is_even:
+            # The weights must decide how many files a node gets, and not the clients' choice of a node.
+            return proposed
+        own_slices = placement.slices(self.membership.me.id)
+        if not own_slices:
+            return proposed
+
+        random_number = int(proposed[-6:], 16)
+        ending = own_slices[random_number % len(own_slices)]
+        return f"{proposed[:-2]}{ending:02x}"
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
-        """Start a write. Raises Unavailable or OutOfSpace if too few nodes answer or have room."""
+        """Start a write. Raises Unavailable or OutOfSpace if too few nodes answer or have space."""
         membership = self.membership
         needed = self.copies.needed
-        serving = 1 + sum(not membership.has_left(member.id) for member in membership.others)
-        if serving < needed and serving + len(await self.copies.reserves(needed - serving)) < needed:
-            raise Unavailable(f"storage.sync: needs {needed} copies, and only {serving} nodes are in service")
+        others_in_service = [member for member in membership.others if not membership.has_left(member.id)]
+        serving = 1 + len(others_in_service)
+        if serving < needed:
+            answering = await self.copies.answering_out_of_service(needed - serving)
+            if serving + len(answering) < needed:
+                raise Unavailable(
+                    f"storage.sync: needs {needed} copies, and only {serving} nodes are in service"
+                )
+
         checked_name(name, BackendFailed)
-        staged = SpreadBlob(name, self.copies, size, None if target is None else target.label)
+        label = None if target is None else target.label
+        staged = SpreadBlob(name, self.copies, size, label)
         try:
             await staged.begin(target)
         except BaseException:
@@ -118,6 +141,7 @@ class SpreadBackend(ForwardingBackend):
         return self._resumable(blob, start, end, reader)
 
     def _resumable(self, blob: Blob, start: int, end: int, reader: BlobReader) -> SpreadReader:
+        """Wrap a reader, so that it continues on another node after a fault."""
         return SpreadReader(
             blob, start, end, reader, elsewhere=self.open_elsewhere, failed_here=self.replace_damaged
         )
@@ -139,12 +163,15 @@ class SpreadBackend(ForwardingBackend):
                     # A node that is down or lacks a disk is a problem in the status, and affects many reads.
                     level = logging.DEBUG if isinstance(other, Unavailable) else logging.WARNING
                     log.log(level, "blob %s cannot be read from another node: %s", blob.name, other)
+
+                # Unavailable outranks all faults, because that node may have an intact copy. BlobMissing
+                # ranks last.
                 if isinstance(fault, BlobMissing) or isinstance(other, Unavailable):
                     fault = other
         raise fault
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
-        """Delete this node's copy. If the blob belongs to an interrupted write, delete all copies."""
+        """Delete this node's copy. If the blob belongs to an abandoned write, delete all copies."""
         if name in self._abandoned and is_blob_name(name):
             await self.copies.drop(name, self.copies.others(name))
         await self.delete_copy(name)
@@ -157,17 +184,21 @@ class SpreadBackend(ForwardingBackend):
 
     async def in_flight(self) -> Collection[str]:
         """Names that are in flight on any node. Raises Unavailable if a node does not answer."""
-        return await self.in_flight_here() | await self._elsewhere("/in-flight")
+        here = await self.in_flight_here()
+        elsewhere = await self._names_from_others("/in-flight")
+        return here | elsewhere
 
     async def in_flight_here(self) -> set[str]:
-        """Names that are in flight on this node. A write moves from the journal to the marks, never back."""
-        return {*await self.backend.in_flight(), *self.copies.marks.all()}
+        """Names that are in flight on this node: in the disk's journal, or without a copy in the marks."""
+        # A write can move from the journal to the marks, but never back. The other order could miss it.
+        in_journal = await self.backend.in_flight()
+        return {*in_journal, *self.copies.marks.all()}
 
     async def abandoned_here(self) -> set[str]:
         """The names in flight on this node whose processes are dead."""
         return {*await self.backend.abandoned(), *self.copies.marks.dead()}
 
-    async def _elsewhere(self, path: str) -> set[str]:
+    async def _names_from_others(self, path: str) -> set[str]:
         others = self.membership.others
         answers = await asyncio.gather(*(self.client.ask(member, "GET", path) for member in others))
         return {name for answer in answers for name in answer}
@@ -180,7 +211,10 @@ class SpreadBackend(ForwardingBackend):
         """
         names = await self.abandoned_here()
         try:
-            self._abandoned = names - await self._elsewhere("/at-work") if names else names
+            if names:
+                still_written = await self._names_from_others("/at-work")
+                names = names - still_written
+            self._abandoned = names
         except Unavailable as fault:
             log.info("the files of interrupted writes are kept until all nodes answer: %s", fault)
             self._abandoned = set()
@@ -197,7 +231,8 @@ class SpreadBackend(ForwardingBackend):
     async def has(self, blob: Blob) -> bool:
         """Whether this node has a complete copy. Its bytes are not read."""
         try:
-            await (await self.backend.open(blob, 0, 0)).close()
+            reader = await self.backend.open(blob, 0, 0)
+            await reader.close()
         except StorageFault:
             return False
         return True
@@ -208,19 +243,20 @@ class SpreadBackend(ForwardingBackend):
 
     async def delete_copy(self, name: str) -> None:
         """Delete only this node's copy."""
-        self._samples.pop(name, None)
+        self._samples.pop(name, None)  # first, or the deletion could look like a loss
         await self.backend.delete(name)
 
     def add_sample(self, blob: Blob) -> None:
-        """Remember that this node has a copy, instead of the oldest sample."""
+        """Remember a copy that :meth:`has_lost_sample` checks from now on, in place of the oldest one."""
         self._samples[blob.name] = blob
         if len(self._samples) > SAMPLES:
-            del self._samples[next(iter(self._samples))]
+            oldest = next(iter(self._samples))
+            del self._samples[oldest]
 
     async def has_lost_sample(self) -> bool:
         """Whether a copy has vanished that this process has not deleted. It is then no longer a sample."""
         absent = {blob.name for blob in list(self._samples.values()) if not await self.has(blob)}
-        lost = absent & self._samples.keys()
+        lost = absent & self._samples.keys()  # without those that were deleted during the check
         for name in lost:
             del self._samples[name]
         return bool(lost)
@@ -244,7 +280,9 @@ class SpreadBackend(ForwardingBackend):
 
         A damaged copy is moved to quarantine.
         """
-        reader = self._resumable(blob, 0, blob.size, await self.open_elsewhere(blob, 0, blob.size, fault))
+        # Open the other copy first. If there is none, the damaged copy stays in its place.
+        source = await self.open_elsewhere(blob, 0, blob.size, fault)
+        reader = self._resumable(blob, 0, blob.size, source)
         try:
             label = await self.read_label(blob.name) if self.keeps_labels else None
             if isinstance(fault, Damaged):
@@ -253,6 +291,7 @@ class SpreadBackend(ForwardingBackend):
             await self.store_copy(blob.name, reader, label, blob.size)
         except OutOfSpace:
             if isinstance(fault, Damaged):
+                # The blob has lost a copy. The rounds of its holders create one on another node.
                 for holder in self.copies.placement.holders(blob.name):
                     self.copies.notes.owe(holder, has_too_few=True)
             raise
@@ -269,8 +308,15 @@ class SpreadBackend(ForwardingBackend):
         is_emergency: bool = False,
         is_healing: bool = False,
     ) -> None:
-        """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
-        target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
+        """Durably store a copy of a blob from another node. Raises OutOfSpace if it does not fit.
+
+        The copy does not stay in flight here: only the node that writes the blob waits for the commit. For
+        ``is_emergency`` and ``is_healing``, see ``free_space``.
+        """
+        target = None
+        if label and self.keeps_labels:
+            target = Target(bucket="", key="", label=label)
+
         async with self.locked(name):
             claim = await self.copies.free_space.claim(size, is_emergency=is_emergency, is_healing=is_healing)
             if claim is None:
@@ -283,6 +329,8 @@ class SpreadBackend(ForwardingBackend):
                 raise
             finally:
                 claim.release()
+
+        # This is raised outside of the block above, because the disk itself has not refused anything.
         if not is_stored:
             raise self.copies.out_of_space()
 
@@ -294,7 +342,8 @@ class SpreadBackend(ForwardingBackend):
                     await staged.discard()
                     return False
                 await staged.write(piece)
-            self.add_sample(await staged.publish())
+            blob = await staged.publish()
+            self.add_sample(blob)
         except BaseException:
             await staged.discard()
             raise
@@ -306,20 +355,22 @@ class SpreadBackend(ForwardingBackend):
         """Lock this node's copy: in the block no other task creates or deletes it."""
         while name in self._copy_locks:
             await asyncio.wait((self._copy_locks[name],))
-        self._copy_locks[name] = ended = asyncio.get_running_loop().create_future()
+
+        released = asyncio.get_running_loop().create_future()
+        self._copy_locks[name] = released
         try:
             yield
         finally:
             del self._copy_locks[name]
-            ended.set_result(None)
+            released.set_result(None)
 
     def replace_damaged(self, fault: StorageFault, blob: Blob) -> None:
-        """If a request has found this node's copy damaged, replace it in the background."""
+        """Replace this node's copy in the background, if ``fault`` says that it is damaged."""
         if not isinstance(fault, Damaged) or blob.name in self._being_replaced:
             return
         self._being_replaced.add(blob.name)
 
-        async def mend() -> None:
+        async def replace_in_background() -> None:
             try:
                 await self.replace(blob, fault)
             except StorageFault as other:
@@ -329,7 +380,7 @@ class SpreadBackend(ForwardingBackend):
             finally:
                 self._being_replaced.discard(blob.name)
 
-        self.copies.in_background(mend())
+        self.copies.in_background(replace_in_background())
 
     async def stop(self) -> None:
         """Cancel background work, and stop the disk."""

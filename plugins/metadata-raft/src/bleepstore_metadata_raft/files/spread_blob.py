@@ -41,12 +41,12 @@ ZONE_WAIT = 6.0
 """Seconds for which a write without a copy in another zone waits for its nodes to leave service."""
 MAX_DELAYED = 64 * 1024
 """Files up to this size are written when they are published, and larger ones while they are hashed."""
-PASSED_OVER = (OutOfSpace, Unavailable)
+TOLERATED_FAULTS = (OutOfSpace, Unavailable)
 """After these faults of this node's disk, a write continues on other nodes."""
 
 
 class SpreadBlob(StagedBlob):
-    """A write to this node's disk, if it has room, and to other nodes."""
+    """A write to this node's disk, if it has space, and to other nodes."""
 
     def __init__(self, name: str, copies: Copies, size: int | None, label: bytes | None) -> None:
         self.name = name
@@ -57,52 +57,71 @@ class SpreadBlob(StagedBlob):
         self._staged: StagedBlob | None = None
         """This node's copy, while there is one."""
         self._claim: Claim | None = None
+        """The space that is reserved for this node's copy."""
         self._is_emergency = False
-        """Whether too few nodes have room, so that the write may use their emergency space."""
+        """Whether too few nodes have space, so that the write may use their emergency space."""
         self._own_fault: StorageFault | None = None
-        self._begun: list[Copy] = []
-        self._full: set[str] = set()
+        """The reason why this node has no copy."""
+        self._transfers: list[Copy] = []
+        """The copies for other nodes, including those that have failed."""
+        self._skipped_as_full: set[str] = set()
         """The other members that were passed over without an attempt."""
         self._finishing: set[asyncio.Task[bool]] = set()
         self._layout = copies.membership.layout
+        """Shows whether the holders have changed during the write."""
         self._writes_for_others = copies.writes_for_others(name)
-        self._spare = 0
-        """1 if this node has a copy for other holders. It counts only if too many other nodes fail."""
+        self._spare_copies = 0
+        """The number of spare copies: at most one, on this node."""
         self._blob: Blob | None = None
-        self._ending: asyncio.Task[None] | None = None
+        self._discarding: asyncio.Task[None] | None = None
 
     async def begin(self, target: Target | None) -> None:
-        """Choose the nodes. Raises OutOfSpace if too few have room, and Unavailable. Then call discard."""
+        """Choose the nodes.
+
+        Raises OutOfSpace or Unavailable if too few can take a copy. After an error, the caller must call
+        :meth:`discard`.
+        """
         copies = self._copies
+
+        # Begin this node's copy. It uses the emergency space only if too few other nodes have space.
         self._claim = await copies.free_space.claim(self._size)
-        if self._claim is None and len(await self._asked_candidates()) < copies.needed:
+        if self._claim is None and len(await self._fresh_candidates()) < copies.needed:
             self._is_emergency = True
             self._claim = await copies.free_space.claim(self._size, is_emergency=True)
         if self._claim is None:
-            await self._pass_over_own(copies.out_of_space())
+            await self._drop_own_copy(copies.out_of_space())
         else:
             try:
                 self._staged = await self._stage_own(target)
-            except PASSED_OVER as fault:
+            except TOLERATED_FAULTS as fault:
                 await self._own_disk_failed(fault)
-        is_here = self._staged is not None
+        own_copies = 0 if self._staged is None else 1
+
+        # Widen the choice of other nodes until there are enough. Without a copy here, always ask for their
+        # free space, because the data would be lost if all chosen nodes refused it.
         members = self._candidates()
-        # Without a copy here, the data would be lost if all chosen nodes refused it.
-        if not is_here or len(members) + 1 < copies.needed:
-            members = await self._asked_candidates()
-        if len(members) + is_here < copies.needed:
+        if not own_copies or len(members) + own_copies < copies.needed:
+            members = await self._fresh_candidates()
+        if len(members) + own_copies < copies.needed:
             members = self._emergency_candidates()
-        if len(members) + is_here < copies.needed:
-            members += await self._reserves(copies.needed - is_here - len(members))
-        if len(members) + is_here < copies.needed:
-            raise self._shortage()
-        if is_here and self._writes_for_others and self._full:  # this node may be the best substitute
+        if len(members) + own_copies < copies.needed:
+            members += await self._candidates_out_of_service(copies.needed - own_copies - len(members))
+        if len(members) + own_copies < copies.needed:
+            raise self._too_few_copies()
+
+        # If other nodes are full, this node may be the best substitute. Its copy then counts.
+        if own_copies and self._writes_for_others and self._skipped_as_full:
             me = copies.membership.me.id
-            best = copies.preferred(self.name, {me, *(member.id for member in members)})[: copies.replicas]
+            available = {me, *(member.id for member in members)}
+            best = copies.preferred(self.name, available)[: copies.replicas]
             self._writes_for_others = copies.is_leaving or me not in best
-        wanted = copies.replicas - (is_here and not self._writes_for_others)
-        self._begun = [self._new_copy(member, self._size) for member in members[:wanted]]
-        self._spare = int(is_here and self._writes_for_others and len(self._begun) >= copies.needed)
+
+        wanted = copies.replicas
+        if not self._writes_for_others:
+            wanted -= own_copies
+        self._transfers = [self._new_copy(member, self._size) for member in members[:wanted]]
+        if self._writes_for_others and len(self._transfers) >= copies.needed:
+            self._spare_copies = own_copies
 
     async def _stage_own(self, target: Target | None) -> StagedBlob:
         staged = await self._copies.disk.stage(self.name, size=self._size, target=target)
@@ -111,28 +130,37 @@ class SpreadBlob(StagedBlob):
         return staged
 
     def _new_copy(self, member: Member, size: int | None) -> Copy:
-        # If a file of unknown size outgrows the room of all nodes, it cannot be sent again from here.
-        is_emergency = self._is_emergency or (size is None and self._own_fault is not None)
+        # A file of unknown size may outgrow the receivers, and without a copy here it cannot be sent again.
+        is_only_chance = size is None and self._own_fault is not None
+        is_emergency = self._is_emergency or is_only_chance
         return self._copies.new(member, self.name, size, self._label, is_emergency=is_emergency)
 
     def _candidates(self) -> list[Member]:
-        """The members in service that were not tried and have room, the best first."""
+        """The untried members in service that have space as far as is known, the best first.
+
+        This also records the members that it skips as full.
+        """
         copies = self._copies
-        tried = {copy.member.id for copy in self._begun}
-        size = self._size if self._blob is None else self._blob.size
-        untried = [member for member in copies.in_service(self.name) if member.id not in tried]
         fits = copies.peer_space.fits
-        self._full = {
+        size = self._size if self._blob is None else self._blob.size
+
+        tried = {copy.member.id for copy in self._transfers}
+        untried = [member for member in copies.in_service(self.name) if member.id not in tried]
+        self._skipped_as_full = {
             member.id for member in untried if not fits(member, size, is_emergency=self._is_emergency)
         }
-        usable = {member.id: member for member in untried if member.id not in self._full}
-        having = [copy.member.id for copy in self._begun if copy.fault is None]
-        if self._own_fault is None and not self._writes_for_others:
-            having.append(copies.membership.me.id)
-        best = [usable[id] for id in copies.preferred(self.name, usable, having)]
-        return sorted(best, key=lambda member: not fits(member, size)) if self._is_emergency else best
+        usable = {member.id: member for member in untried if member.id not in self._skipped_as_full}
 
-    async def _asked_candidates(self) -> list[Member]:
+        with_copy = [copy.member.id for copy in self._transfers if copy.fault is None]
+        if self._own_fault is None and not self._writes_for_others:
+            with_copy.append(copies.membership.me.id)
+        best = [usable[id] for id in copies.preferred(self.name, usable, with_copy)]
+        if self._is_emergency:  # members that need their emergency space come last
+            best.sort(key=lambda member: not fits(member, size))
+        return best
+
+    async def _fresh_candidates(self) -> list[Member]:
+        """Ask the members for their free space, and return the candidates."""
         await self._copies.peer_space.ask(self._copies.in_service(self.name))
         return self._candidates()
 
@@ -142,157 +170,198 @@ class SpreadBlob(StagedBlob):
         Members that were too full for their copy get another attempt.
         """
         self._is_emergency = True
-        refused = [copy for copy in self._begun if isinstance(copy.fault, OutOfSpace)]
+        refused = [copy for copy in self._transfers if isinstance(copy.fault, OutOfSpace)]
         for copy in refused:
             copy.close()
-            self._begun.remove(copy)
+            self._transfers.remove(copy)
         return self._candidates()
 
-    async def _reserves(self, wanted: int) -> list[Member]:
-        """The members out of service that were not tried, answer and have room, the best first."""
+    async def _candidates_out_of_service(self, wanted: int) -> list[Member]:
+        """The members out of service that were not tried, answer and have space, the best first."""
         copies = self._copies
-        tried = {copy.member.id for copy in self._begun}
+        tried = {copy.member.id for copy in self._transfers}
         size = self._size if self._blob is None else self._blob.size
-        answering = await copies.reserves(wanted)
+        answering = await copies.answering_out_of_service(wanted)
+
         fits = copies.peer_space.fits
-        self._full |= {
+        self._skipped_as_full |= {
             member.id for member in answering if not fits(member, size, is_emergency=self._is_emergency)
         }
-        usable = {member.id: member for member in answering if member.id not in tried | self._full}
+        usable = {member.id: member for member in answering if member.id not in tried | self._skipped_as_full}
         best = [usable[id] for id in copies.preferred(self.name, usable)]
         return sorted(best, key=lambda member: not fits(member, size))
 
     @property
     def _full_members(self) -> set[str]:
-        refused = {copy.member.id for copy in self._begun if isinstance(copy.fault, OutOfSpace)}
-        is_full = isinstance(self._own_fault, OutOfSpace)
-        return self._full | refused | ({self._copies.membership.me.id} if is_full else set())
+        """The members that have no space for this blob, which may include this node."""
+        refused = {copy.member.id for copy in self._transfers if isinstance(copy.fault, OutOfSpace)}
+        full = self._skipped_as_full | refused
+        if isinstance(self._own_fault, OutOfSpace):
+            full.add(self._copies.membership.me.id)
+        return full
 
-    def _shortage(self) -> StorageFault:
+    def _too_few_copies(self) -> StorageFault:
         """The error for a write with too few copies."""
         copies = self._copies
         full = sorted(self._full_members)
-        if len(copies.membership.members) - len(full) < copies.needed:
+        possible_copies = len(copies.membership.members) - len(full)
+        if possible_copies < copies.needed:
             cause = f"storage.sync: needs {copies.needed} copies, and these nodes are full: {', '.join(full)}"
-            fault = OutOfSpace(cause)
-            fault.add_note(cause)
-            return fault
-        faults = [self._own_fault, *(copy.fault for copy in self._begun)]
-        causes = [*map(str, filter(None, faults)), *(f"node {id} is full" for id in sorted(self._full))]
+            error = OutOfSpace(cause)
+            error.add_note(cause)
+            return error
+
+        faults = [self._own_fault, *(copy.fault for copy in self._transfers)]
+        causes = [str(fault) for fault in faults if fault is not None]
+        causes += [f"node {id} is full" for id in sorted(self._skipped_as_full)]
         return Unavailable(f"blob {self.name} has too few durable copies: {'; '.join(causes)}")
 
     async def _own_disk_failed(self, fault: StorageFault) -> None:
         if isinstance(fault, OutOfSpace):
             self._copies.free_space.note_refusal()
-        await self._pass_over_own(fault)
+        await self._drop_own_copy(fault)
 
-    async def _pass_over_own(self, fault: StorageFault) -> None:
-        """Continue without a copy on this node. The mark replaces the entry in the journal."""
+    async def _drop_own_copy(self, fault: StorageFault) -> None:
+        """Continue without a copy on this node."""
         self._own_fault = fault
-        self._spare = 0
-        self._release()
+        self._spare_copies = 0
+        self._release_claim()
+
+        # The disk's journal lists the write as in flight only until the discard, so set a mark first.
+        # Otherwise ``repair`` on other nodes could take their copies for unknown files.
         self._copies.marks.enter(self.name)
         if self._staged is not None:
             await self._staged.discard()
             self._staged = None
 
-    def _release(self) -> None:
+    def _release_claim(self) -> None:
         if self._claim is not None:
             self._claim.release()
 
     async def write(self, data: Buffer) -> None:
-        """Append data on all nodes."""
+        """Append data on all nodes. Raises OutOfSpace or Unavailable if all copies have failed."""
         data = bytes(data)
+        size = len(data)
+
+        # This node comes first: a handover adds a transfer, which must get this piece too.
         if self._staged is not None and self._claim is not None:
             try:
-                if await self._claim.use(len(data)) or await self._use_emergency_space(
-                    self._claim, len(data)
-                ):
+                if await self._claim.use(size) or await self._use_emergency_space(self._claim, size):
                     await self._staged.write(data)
                 else:
                     await self._hand_over(self._staged)
-            except PASSED_OVER as fault:
+            except TOLERATED_FAULTS as fault:
                 await self._own_disk_failed(fault)
-        self._written += len(data)
-        for copy in self._begun:
+        self._written += size
+
+        for copy in self._transfers:
             await copy.write(data)
-        if self._staged is None and all(copy.fault for copy in self._begun):
-            raise self._shortage()
+        if self._staged is None and all(copy.fault for copy in self._transfers):
+            raise self._too_few_copies()
 
     async def _use_emergency_space(self, claim: Claim, size: int) -> bool:
-        """Whether a piece may be written here after all, because too few other nodes can take the file."""
-        running = sum(copy.fault is None for copy in self._begun)
-        if claim.is_emergency or running + len(await self._asked_candidates()) >= self._copies.needed:
+        """Take emergency space for a piece if too few other nodes have space. Returns whether it did."""
+        if claim.is_emergency:
+            return False  # that space is used up too
+
+        running = [copy for copy in self._transfers if copy.fault is None]
+        candidates = await self._fresh_candidates()
+        if len(running) + len(candidates) >= self._copies.needed:
             return False
+
         claim.is_emergency = True
         return await claim.use(size)
 
     async def _hand_over(self, staged: StagedBlob) -> None:
-        """The room is used up. Send the bytes so far to another node, which then also gets the rest."""
+        """Move the bytes so far from this full node to another one, which then also gets the rest."""
         self._own_fault = self._copies.out_of_space()
-        for member in (await self._asked_candidates())[:1]:
-            reader = await self._copies.disk.open(await staged.publish())
-            self._begun.append(copy := self._new_copy(member, self._size))
+        candidates = await self._fresh_candidates()
+        if candidates:
+            partial_blob = await staged.publish()  # only a published blob can be read
+            reader = await self._copies.disk.open(partial_blob)
+            copy = self._new_copy(candidates[0], self._size)
+            self._transfers.append(copy)
             await copy.write_from(reader)
-        await self._pass_over_own(self._own_fault)
+        await self._drop_own_copy(self._own_fault)
 
     async def publish(self, *, expect: str | None = None) -> Blob:
         """Wait until enough copies are durable. Raises OutOfSpace or Unavailable if there are too few."""
         copies = self._copies
-        self._finishing = {copies.in_background(copy.finish()) for copy in self._begun}
-        self._blob = blob = await self._publish_own()
-        missing = copies.needed - (self._staged is not None) + self._spare
+        # End the transfers first, so that all nodes sync at the same time.
+        self._finishing = {copies.in_background(copy.finish()) for copy in self._transfers}
+        blob = await self._publish_own()
+        self._blob = blob
+
+        # Try to get enough copies without the spare one.
+        missing = copies.needed
+        if self._staged is not None and not self._spare_copies:
+            missing -= 1
         running = set(self._finishing)
         while (missing > 0 or self._lacks_zone()) and running:
             done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
-            missing -= sum(task.result() for task in done)
+            for task in done:
+                is_durable = task.result()
+                if is_durable:
+                    missing -= 1
         if missing > 0:
-            missing -= await self._send_on(blob, self._candidates(), missing)
-        if missing > self._spare and self._full_members:
-            missing -= await self._send_on(blob, await self._asked_candidates(), missing)
-        if missing > self._spare and self._full_members:
-            missing -= await self._send_on(blob, self._emergency_candidates(), missing - self._spare)
-        if missing > self._spare:
-            wanted = missing - self._spare
-            missing -= await self._send_on(blob, await self._reserves(wanted), wanted)
-        if missing > self._spare:
-            raise self._shortage()
+            missing -= await self._send_file(blob, self._candidates(), missing)
+
+        # From here on the spare copy counts. If that is not enough, widen the choice of nodes step by step.
+        if missing > self._spare_copies and self._full_members:
+            members = await self._fresh_candidates()
+            missing -= await self._send_file(blob, members, missing)
+        if missing > self._spare_copies and self._full_members:
+            members = self._emergency_candidates()
+            missing -= await self._send_file(blob, members, missing - self._spare_copies)
+        if missing > self._spare_copies:
+            wanted = missing - self._spare_copies
+            members = await self._candidates_out_of_service(wanted)
+            missing -= await self._send_file(blob, members, wanted)
+        if missing > self._spare_copies:
+            raise self._too_few_copies()
+
         if self._lacks_zone():
             await self._reach_zones(blob)
         return blob
 
     async def _publish_own(self) -> Blob:
+        """Make this node's copy durable, if it has one. Returns the blob in either case."""
         try:
             if self._staged is not None:
                 return await self._staged.publish()
-        except PASSED_OVER as fault:
+        except TOLERATED_FAULTS as fault:
             await self._own_disk_failed(fault)
         finally:
-            self._release()
+            self._release_claim()
         return Blob(name=self.name, size=self._written)
 
-    async def _send_on(self, blob: Blob, members: Iterable[Member], wanted: int) -> int:
-        """Send the finished file to members that were not tried yet, until ``wanted`` have it. Returns how
-        many do."""
-        tried = {copy.member.id for copy in self._begun}
+    async def _send_file(self, blob: Blob, members: Iterable[Member], wanted: int) -> int:
+        """Send the complete file to untried members, until ``wanted`` have it. Returns how many do."""
+        source = None  # this node's disk
+        if self._staged is None:
+            with_copy = [copy.member for copy in self._transfers if copy.is_durable]
+            if not with_copy:
+                return 0
+            source = with_copy[0]
+
+        tried = {copy.member.id for copy in self._transfers}
         sent = 0
-        sources = [copy.member for copy in self._begun if copy.is_durable]
-        if self._staged is None and not sources:
-            return 0
-        source = sources[0] if self._staged is None else None
         for member in members:
             if sent < wanted and member.id not in tried:
                 reader = await self._copies.open_at(source, blob)
-                self._begun.append(copy := self._new_copy(member, blob.size))
+                copy = self._new_copy(member, blob.size)
+                self._transfers.append(copy)  # before it is sent, so that ``discard`` finds it
                 await copy.write_from(reader)
-                sent += await copy.finish()
+                if await copy.finish():
+                    sent += 1
         return sent
 
     def _durable(self, *, with_spare: bool = False) -> set[str]:
-        """The members with a durable copy. ``with_spare``: also this node if it is not a holder."""
-        counts = self._staged is not None and (with_spare or not self._spare)
-        own = (self._copies.membership.me.id,) if counts else ()
-        return {*own, *(copy.member.id for copy in self._begun if copy.is_durable)}
+        """The members with a durable copy. A spare copy counts only ``with_spare``."""
+        members = {copy.member.id for copy in self._transfers if copy.is_durable}
+        if self._staged is not None and (with_spare or not self._spare_copies):
+            members.add(self._copies.membership.me.id)
+        return members
 
     def _lacks_zone(self, *, with_spare: bool = False) -> bool:
         """Whether the durable copies are in too few zones, although a node in another zone could take one."""
@@ -302,8 +371,10 @@ class SpreadBlob(StagedBlob):
         zones = {zone_of(id, sites) for id in self._durable(with_spare=with_spare)}
         if len(zones) >= self._copies.needed:
             return False
-        able = {member.id for member in self._copies.in_service(self.name)} - self._full_members
-        return any(zone_of(id, sites) not in zones for id in able - self._copies.membership.draining)
+
+        in_service = {member.id for member in self._copies.in_service(self.name)}
+        usable = in_service - self._full_members - self._copies.membership.draining
+        return any(zone_of(id, sites) not in zones for id in usable)
 
     async def _reach_zones(self, blob: Blob) -> None:
         """Send copies to further zones. Raises Unavailable if their nodes fail and stay in service."""
@@ -311,22 +382,25 @@ class SpreadBlob(StagedBlob):
         for member in self._candidates():
             zones = {zone_of(id, membership.sites) for id in self._durable()}
             if self._lacks_zone() and zone_of(member.id, membership.sites) not in zones:
-                await self._send_on(blob, [member], 1)
+                await self._send_file(blob, [member], 1)
+
+        # If a whole zone has failed, its nodes soon leave service. The write then needs no copy there.
         try:
             async with asyncio.timeout(ZONE_WAIT):
                 while self._lacks_zone(with_spare=True):
                     await membership.changed()
         except TimeoutError:
-            faults = "; ".join(str(copy.fault) for copy in self._begun if copy.fault is not None)
+            faults = "; ".join(str(copy.fault) for copy in self._transfers if copy.fault is not None)
             raise Unavailable(f"blob {self.name} has no durable copy in another zone: {faults}") from None
 
     async def settle(self) -> None:
-        """The metadata contains the blob now. Send the copies that full nodes or new holders require."""
+        """End the write after its commit, and send the copies that full nodes or new holders require."""
         if self._staged is not None:
             await self._staged.settle()
         self._copies.marks.leave(self.name)
         if self._blob is None:
             return
+
         is_finished = all(task.done() for task in self._finishing) and not self._needs_substitutes
         if is_finished and self._layout == self._copies.membership.layout:
             self._note_missing_copies()
@@ -337,11 +411,13 @@ class SpreadBlob(StagedBlob):
 
     @property
     def _needs_substitutes(self) -> bool:
+        """Whether the blob lacks copies, and a node is full or this node's disk has failed."""
         if self._own_fault is None and not self._full_members:
             return False
         return len(self._durable(with_spare=True)) < self._copies.replicas
 
     async def _complete(self, blob: Blob) -> None:
+        """Wait for the remaining transfers, and then send the file to new holders and substitutes."""
         copies = self._copies
         if self._finishing:
             await asyncio.wait(self._finishing)
@@ -349,53 +425,61 @@ class SpreadBlob(StagedBlob):
             if self._layout != copies.membership.layout:
                 holders = copies.placement.holders(self.name)
                 members = [member for member in copies.others(self.name) if member.id in holders]
-                await self._send_on(blob, members, len(members))
+                await self._send_file(blob, members, len(members))
             if self._needs_substitutes:
                 missing = copies.replicas - len(self._durable(with_spare=True))
-                await self._send_on(blob, self._candidates(), missing)
+                await self._send_file(blob, self._candidates(), missing)
 
     def _end_completion(self, _: object) -> None:
-        for copy in self._begun:
+        for copy in self._transfers:
             copy.close()
         self._note_missing_copies()
 
     def _note_missing_copies(self) -> None:
+        """Tell ``repair`` about each holder without a copy, and about a copy here that is not needed."""
         copies = self._copies
-        durable = self._durable(with_spare=True)
         me = copies.membership.me.id
         holders = copies.placement.holders(self.name)
+        durable = self._durable(with_spare=True)
         has_enough = len(durable) >= copies.replicas
+
         has_too_few = not has_enough
         for holder in holders:
             if holder in durable:
                 continue
             if has_enough and holder in self._full_members:
-                copies.notes.remind(holder)
+                copies.notes.remind(holder)  # not urgent, because it has a substitute
             else:
                 copies.notes.owe(holder, has_too_few=has_too_few)
-                has_too_few = False  # the write counts once
+                has_too_few = False  # the write counts once, even if several holders lack it
         if len(holders) < copies.replicas:  # the cluster is too small: this node counts its own files
             copies.notes.owe(me, has_too_few=False)
-        is_surplus = me in durable.difference(holders) and len(durable) > len(holders)
+
+        # With uneven shares, many writes leave a surplus copy here. It should not wait for the next round.
+        is_surplus = me in durable and me not in holders and len(durable) > len(holders)
         if self._blob and is_surplus and not copies.placement.is_even:
             copies.in_background(copies.surplus.report(self._blob))
 
     async def discard(self) -> None:
         """Delete all copies. This is completed even if the caller is cancelled."""
-        if self._ending is None:
-            self._ending = asyncio.create_task(self._discard(), name=f"discard {self.name}")
-        await asyncio.shield(self._ending)
+        if self._discarding is None:
+            self._discarding = asyncio.create_task(self._discard(), name=f"discard {self.name}")
+        await asyncio.shield(self._discarding)
 
     async def _discard(self) -> None:
+        # Stop the transfers first, so that none creates a copy after its deletion.
         for task in self._finishing:
             task.cancel()
         if self._finishing:
             await asyncio.wait(self._finishing)
-        for copy in self._begun:
+        for copy in self._transfers:
             copy.close()
-        self._release()
+
+        self._release_claim()
         if self._staged is not None:
             await self._staged.discard()
-        if self._finishing or self._blob is not None:  # otherwise no node has received the whole file
-            await self._copies.drop(self.name, [copy.member for copy in self._begun])
+
+        # Before ``publish``, no node has the whole file, and each discards its part when the transfer breaks.
+        if self._finishing or self._blob is not None:
+            await self._copies.drop(self.name, [copy.member for copy in self._transfers])
         self._copies.marks.leave(self.name)

@@ -1,4 +1,18 @@
-"""Deletes the copies of which this node is not a holder, when enough better nodes have promised theirs."""
+"""Deletes this node's surplus copies, but only after enough other nodes have promised theirs.
+
+For each blob, all nodes compute the same order of the members (``placement``). The first ``storage.replicas``
+are its *holders*. A copy on any other node is *surplus*. It stays as a *substitute* while a holder cannot
+store its own. A node *promises* a copy by answering that it has the file, is not about to delete it, and
+knows the same list of members.
+
+This node deletes its copy if the holders have not changed since it began to ask, and each holder
+
+- has promised its copy,
+- or is full, and a substitute that comes before this node in the order has promised a copy in its place.
+
+So the copy stays if a holder is out of service, does not answer, or has space and still lacks the file. In
+the last case the holder is asked to fetch it. A later round of ``repair`` tries again.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +27,7 @@ from bleepstore_metadata_raft.membership import Member
 
 
 class SurplusDeletion:
-    """One batch of copies."""
+    """Decides about one batch of surplus copies."""
 
     def __init__(self, backend: SpreadBackend, search: CopySearch, blobs: Sequence[Blob]) -> None:
         self._backend = backend
@@ -22,83 +36,114 @@ class SurplusDeletion:
         self._search = search
         self._blobs = blobs
         self._promised: dict[str, set[str]] = {blob.name: set() for blob in blobs}
+        """The members that have promised a copy, by the name of the blob."""
         self._awaited: set[str] = set()
-        """Blobs that a holder lacks although it may have room."""
-        self._for_absent: set[str] = set()
+        """Blobs that a holder has not promised, although it may have space."""
+        self._with_absent_holder: set[str] = set()
         """Blobs with a holder that is out of service. Its return starts a round."""
         self.deleted = 0
         self.substitutes = 0
         """The number of copies that stay in place of those of holders that are full or down."""
 
     async def run(self) -> None:
-        """Delete the copies that are not needed. Ask holders with room to fetch those that they lack."""
+        """Delete the copies that are not needed. Ask holders with space to fetch those that they lack."""
         backend = self._backend
+        # Stop promising these copies before asking for promises. Otherwise two nodes could rely on each
+        # other, and both delete their copies.
         backend.being_deleted |= self._promised.keys()
         try:
             for member in backend.membership.others:
                 await self._ask_holder(member)
-            self.substitutes += len(self._for_absent)
-            undecided = self._awaited | self._for_absent
-            decided = [blob for blob in self._blobs if blob.name not in undecided]
-            for member in backend.membership.others:
-                await self._ask(member, [blob for blob in decided if self._may_substitute(member, blob)])
-            having = await self._having([blob for blob in decided if self._is_needed(blob.name)])
-            for blob in decided:
-                if self._is_needed(blob.name):
-                    # A better substitute promises nothing during its own round. The next round asks again.
-                    self.substitutes += self._is_needed(blob.name, having[blob.name])
-                elif self._search.layout == backend.membership.layout and not self._copies.is_holder(
-                    blob.name
-                ):
-                    await self._delete(blob)
+
+            self.substitutes += len(self._with_absent_holder)
+            staying = self._awaited | self._with_absent_holder
+            candidates = [blob for blob in self._blobs if blob.name not in staying]
+            await self._delete_unneeded(candidates)
         finally:
             backend.being_deleted -= self._promised.keys()
 
-    async def _ask(self, member: Member, blobs: Sequence[Blob]) -> Collection[str]:
+    async def _delete_unneeded(self, blobs: Sequence[Blob]) -> None:
+        """Decide about blobs of which each holder has promised its copy or is full."""
+        membership = self._backend.membership
+        for member in membership.others:
+            relevant = [blob for blob in blobs if self._may_substitute(member, blob)]
+            await self._collect_promises(member, relevant)
+
+        needed = [blob for blob in blobs if self._is_needed(blob.name)]
+        unpromised = await self._unpromised_copies(needed)
+
+        for blob in blobs:
+            if self._is_needed(blob.name):
+                # A better substitute promises nothing during its own round. This copy then stays without
+                # being counted, so that ``repair`` asks again soon.
+                if self._is_needed(blob.name, unpromised[blob.name]):
+                    self.substitutes += 1
+                continue
+
+            # Check this for each blob, because the holders can change during any await.
+            has_same_holders = self._search.layout == membership.layout
+            if has_same_holders and not self._copies.is_holder(blob.name):
+                await self._delete(blob)
+
+    async def _collect_promises(self, member: Member, blobs: Sequence[Blob]) -> Collection[str]:
+        """Ask a member to promise these blobs. Records and returns the names of those that it promises."""
         held = await self._search.held(member, blobs, is_promise=True)
         for name in held:
             self._promised[name].add(member.id)
         return held
 
     async def _ask_holder(self, member: Member) -> None:
-        its = [blob for blob in self._blobs if member.id in self._placement.holders(blob.name)]
+        """Ask a member for the blobs of which it is a holder, and record which copies must wait for it."""
+        expected = [blob for blob in self._blobs if member.id in self._placement.holders(blob.name)]
         if self._backend.membership.has_left(member.id):
             # Even if it answers, ``healing`` would send the deleted copies again.
-            self._for_absent.update(blob.name for blob in its)
+            self._with_absent_holder.update(blob.name for blob in expected)
             return
-        held = await self._ask(member, its)
-        lacking = [blob for blob in its if blob.name not in held]
+
+        promised = await self._collect_promises(member, expected)
+        lacking = [blob for blob in expected if blob.name not in promised]
         if lacking and member.id not in self._search.silent:
+            # Wait only for the blobs that fit on the holder. The others need substitutes.
             peer_space = self._copies.peer_space
             await peer_space.ask((member,))
             lacking = [blob for blob in lacking if peer_space.fits(member, blob.size)]
+
+            # A drained node also needs the round of a full holder, which creates substitutes elsewhere.
             if lacking or self._copies.is_leaving:
                 with contextlib.suppress(StorageFault):
                     await self._backend.client.ask(member, "POST", "/recount?later=1")
         self._awaited.update(blob.name for blob in lacking)
 
-    async def _having(self, blobs: Sequence[Blob]) -> dict[str, set[str]]:
+    async def _unpromised_copies(self, blobs: Sequence[Blob]) -> dict[str, set[str]]:
         """The other substitutes that have a copy and have not promised it, by name."""
         having = {blob.name: set[str]() for blob in blobs}
         for member in self._backend.membership.others:
-            its = [blob for blob in blobs if self._may_substitute(member, blob)]
-            unsure = [blob for blob in its if member.id not in self._promised[blob.name]]
+            relevant = [blob for blob in blobs if self._may_substitute(member, blob)]
+            unsure = [blob for blob in relevant if member.id not in self._promised[blob.name]]
             for name in await self._search.held(member, unsure, is_promise=False):
                 having[name].add(member.id)
         return having
 
     def _may_substitute(self, member: Member, blob: Blob) -> bool:
+        """Whether a holder's copy is missing, and a copy on this member could take its place."""
         holders = self._placement.holders(blob.name)
         return member.id not in holders and not self._promised[blob.name].issuperset(holders)
 
-    def _is_needed(self, name: str, having: Collection[str] = ()) -> bool:
-        """Whether this node is among the best that have a copy. All nodes use the same order for this."""
+    def _is_needed(self, name: str, unpromised: Collection[str] = ()) -> bool:
+        """Whether this node's copy is among the best substitutes for the holders that have none.
+
+        Only promised copies count, and those of the members in ``unpromised``.
+        """
         me = self._backend.membership.me.id
-        promised = self._promised[name].union(having)
+        with_copy = self._promised[name].union(unpromised)
         holders = self._placement.holders(name)
-        at_home = promised.intersection(holders)
-        others = self._copies.preferred(name, promised - at_home | {me}, at_home)
-        return me in others[: len(holders) - len(at_home)]
+        holders_with_copy = with_copy.intersection(holders)
+        substitutes = (with_copy - holders_with_copy) | {me}
+
+        # All nodes use the same order, so they agree on the substitutes that stay.
+        best_first = self._copies.preferred(name, substitutes, holders_with_copy)
+        vacancies = len(holders) - len(holders_with_copy)
+        return me in best_first[:vacancies]
 
     async def _delete(self, blob: Blob) -> None:
         try:
