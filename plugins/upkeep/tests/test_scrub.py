@@ -78,7 +78,7 @@ def scrub(services) -> Callable[..., Any]:
         found: list[Finding] = []
         work = Scrub(services, found.append, **options)
         await work.run()
-        assert sum(work.totals.found.values()) == len(found)
+        assert sum(work.totals.findings.values()) == len(found)
         assert work.progress == 1.0
         return found
 

@@ -1,4 +1,19 @@
-"""Copies the blobs that a database uses from one folder to another, except those that exist there."""
+"""Copies the blobs that a database names from one folder to another, for a backup or a restore.
+
+A *blob* is a file with the data of an object or a part, followed by a trailer with checksums. Blobs are
+spread over 256 subfolders by their *ending*, the last two hex digits of their name. Small objects have no
+file: their data is *inline*, in the database.
+
+Blobs never change, and their names are never reused. So a copy is a hard link if possible, and a file that
+the target already has with the right size is not copied again. If the verification of such a file fails, it
+is replaced, but only from a source that is intact.
+
+A missing or damaged blob does not stop the copy. It is recorded as a *fault*, its objects are printed at the
+end, and the exit code is 1. Other errors, such as a full disk, are raised. An invalid name or size, and a
+source that is not a regular file or is far too long, are faults too, and are never copied.
+
+The source is never changed. Only :func:`remove_unused_blobs` deletes blobs: those that no row names.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +57,7 @@ Item = TypeVar("Item")
 
 
 class BlobCopy:
-    """Copies all blobs once."""
+    """One pass over all blobs of a database. Subclasses add stores with several disks."""
 
     _restores = False
     """Whether the source is a backup."""
@@ -61,8 +76,9 @@ class BlobCopy:
         elsewhere: StorageBackend | None = None,
         as_json: bool = False,
     ) -> None:
-        """``verify``: read all blobs in ``target``, and copy damaged ones again.
+        """Prepare a copy from ``source`` to ``target``.
 
+        ``verify``: read all blobs in ``target``, and copy damaged ones again.
         ``is_update``: the copy replaces an earlier one, so verify new files and the data in the database.
         ``suspects``: names of blobs to verify in any case.
         ``elsewhere``: the backend of a cluster, for blobs that are missing in ``source``.
@@ -77,11 +93,15 @@ class BlobCopy:
         self._verify = verify
         self._is_update = is_update
         self._suspects = set(suspects)
+
         self.damaged: Sequence[Holder] = ()
         """The objects with damaged or missing data, after :meth:`run`."""
         self.faulty_inline: list[str] = []
         """The faulty blobs that are in the database."""
-        self._blobs = self._new = self._new_bytes = self._repaired = 0
+        self._blobs = 0
+        self._new = 0
+        self._new_bytes = 0
+        self._repaired = 0
         self._faults: dict[str, str] = {}
         """The error of each damaged or missing blob, by name."""
 
@@ -93,8 +113,12 @@ class BlobCopy:
     @property
     def changes(self) -> str:
         """A summary of the copied files. Small objects are in the database and have no files."""
-        new = f"; {counted(self._new, 'new file')}" if self._new else ""
-        return f"{new}; {counted(self._repaired, 'damaged file')} replaced" if self._repaired else new
+        text = ""
+        if self._new:
+            text += f"; {counted(self._new, 'new file')}"
+        if self._repaired:
+            text += f"; {counted(self._repaired, 'damaged file')} replaced"
+        return text
 
     def _progress(self) -> str:
         return (
@@ -107,68 +131,93 @@ class BlobCopy:
         Raises OSError, StorageFault, MetadataUnavailable.
         """
         line = Line(as_json=self._as_json)
-        batch = list[Blob]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             async with line.ticking(self._progress):
-                async for blob in self._scan.blobs(ENDINGS):
-                    if fault := fault_of_row(blob):
-                        self._faults[str(blob.name)] = fault
-                        continue
-                    batch.append(blob)
-                    if len(batch) == self._window:
-                        await self._take(pool, batch)
-                        batch.clear()
-                await self._take(pool, batch)
+                await self._copy_files(pool)
         if self._restores or self._verify or self._is_update or self._suspects:
-            async for inline in self._scan.inline_blobs(ENDINGS):
-                if not inline.whole:
-                    self._faults[inline.name] = "the inline bytes are not what was written"
-                    self.faulty_inline.append(inline.name)
+            await self._verify_inline()
+
+        # The caller puts the database in place next. Without this sync, a power failure could leave a
+        # database that names missing files.
         await sync_blob_folders(self._target)
         await self._check_complete()
         if not self._faults:
             return DONE
+
         self.damaged = await self._scan.holders(list(self._faults))
-        for holder in self.damaged:
-            line.say(f"{holder.bucket}/{holder.key}: {self._faults[holder.blob]}")
-        for name in self._faults.keys() - {holder.blob for holder in self.damaged}:
-            line.say(self._faults[name])
+        self._print_faults(line)
         return FOUND
 
+    async def _copy_files(self, pool: ThreadPoolExecutor) -> None:
+        batch = list[Blob]()
+        async for blob in self._scan.blobs(ENDINGS):
+            fault = fault_of_row(blob)
+            if fault:
+                self._faults[str(blob.name)] = fault  # in a damaged row, the name may have any type
+                continue
+
+            batch.append(blob)
+            if len(batch) == self._window:
+                await self._take(pool, batch)
+                batch.clear()
+        await self._take(pool, batch)
+
+    async def _verify_inline(self) -> None:
+        async for inline in self._scan.inline_blobs(ENDINGS):
+            if not inline.whole:
+                self._faults[inline.name] = "the inline bytes are not what was written"
+                self.faulty_inline.append(inline.name)
+
+    def _print_faults(self, line: Line) -> None:
+        for holder in self.damaged:
+            line.say(f"{holder.bucket}/{holder.key}: {self._faults[holder.blob]}")
+
+        without_object = self._faults.keys() - {holder.blob for holder in self.damaged}
+        for name in without_object:
+            line.say(self._faults[name])
+
     async def _check_complete(self) -> None:
-        """Raises CommandFailed if it is unknown whether the blobs that were not copied are lost."""
+        """Let a subclass raise CommandFailed if blobs that were not copied may be on a missing disk."""
 
     async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
+        """Copy a batch of blobs, and verify those that need it."""
         # Copies of an object share a blob, and two threads would use the same temporary file for it.
         blobs = [*{blob.name: blob for blob in blobs}.values()]
-        taken = await self._bring_all(pool, blobs)
+        copied_sizes = await self._bring_all(pool, blobs)
         self._blobs += len(blobs)
-        self._new += sum(size > 0 for size in taken)
-        self._new_bytes += sum(taken)
+        self._new += sum(1 for size in copied_sizes if size > 0)
+        self._new_bytes += sum(copied_sizes)
+
         if self._elsewhere is not None:
-            await in_groups(self._fetch, [blob for blob in blobs if blob.name in self._faults])
-        for blob, size in zip(blobs, taken, strict=True):
-            if self._verify or (self._is_update and size > 0) or blob.name in self._suspects:
+            faulty = [blob for blob in blobs if blob.name in self._faults]
+            await in_groups(self._fetch, faulty)
+
+        for blob, size in zip(blobs, copied_sizes, strict=True):
+            is_added_by_update = self._is_update and size > 0
+            if self._verify or is_added_by_update or blob.name in self._suspects:
                 await self._check(blob)
 
     async def _bring_all(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> list[int]:
-        """The number of bytes that were copied for each blob."""
+        """Link or copy blobs in parallel. Returns the result of :meth:`_bring` for each."""
         return await asyncio.to_thread(lambda: list(pool.map(self._bring, blobs)))
 
     def _bring(self, blob: Blob, *, overwrite: bool = False) -> int:
-        """Link or copy a blob. Returns the number of bytes.
+        """Link or copy a blob. Returns the size that its file should have, or 0 if it was skipped.
 
-        Errors of a single source file are recorded in ``_faults``. Raises OSError for others.
+        A bad or lost source file is recorded as a fault. Raises OSError for other errors.
         """
         source = self._source.path(blob.name)
         target = self._target.path(blob.name)
         size = blob.size + trailer_size(blob.size)
         if not overwrite and is_present(target) and target.stat().st_size == size:
             return 0
+
         try:
-            if fault := fault_of_file(source, blob):
+            fault = fault_of_file(source, blob)
+            if fault:
                 self._faults[blob.name] = fault
                 return 0
+            # A source of the wrong size is better than nothing, but must not replace an existing file.
             if not is_present(target) or source.stat().st_size == size:
                 link_or_copy(source, target)
         except OSError as error:
@@ -176,15 +225,17 @@ class BlobCopy:
                 raise
             self._faults[blob.name] = f"blob {blob.name}: {error.strerror}"
             return 0
+
         if target.stat().st_size != size:
             self._faults[blob.name] = f"blob {blob.name} is cut short"
         return size
 
     def _is_lost(self, error: OSError) -> bool:
+        """Whether an error counts as the loss of one file, so that the copy continues."""
         return error.errno in (errno.ENOENT, errno.EIO)
 
     async def _fetch(self, blob: Blob) -> None:
-        """Copy a blob from another node of the cluster."""
+        """Copy a faulty blob from another node of the cluster. If that works, its fault is cleared."""
         if self._elsewhere is None:
             return
         try:
@@ -198,6 +249,7 @@ class BlobCopy:
             self._new_bytes += blob.size
 
     async def _check(self, blob: Blob) -> None:
+        """Verify the target's copy of a blob, and try to repair it if it is damaged or missing."""
         try:
             await self._target.verify(blob)
         except StorageFault as fault:
@@ -205,45 +257,55 @@ class BlobCopy:
             await self._repair(blob)
 
     async def _repair(self, blob: Blob) -> None:
-        """Replace a damaged copy. The source must be intact, or it could bring damage to other blocks."""
+        """Replace a damaged copy from the source, or else from another node."""
         if not await self._bring_again(blob):
             await self._fetch(blob)
-        if blob.name not in self._faults:
-            try:
-                await self._target.verify(blob)
-                self._repaired += 1
-            except StorageFault as fault:
-                self._faults[blob.name] = str(fault)
+        if blob.name in self._faults:  # neither has delivered an intact file
+            return
+
+        try:
+            await self._target.verify(blob)
+            self._repaired += 1
+        except StorageFault as fault:
+            self._faults[blob.name] = str(fault)
 
     async def _bring_again(self, blob: Blob) -> bool:
-        """Copy a blob if the source has it intact. Returns whether it has."""
+        """Overwrite the target's copy if the source's is intact. Returns whether the source's is intact."""
+        # The source is verified first. If it is damaged too, it could replace blocks that are still good.
         try:
             if fault_of_file(self._source.path(blob.name), blob):
                 return False
             await self._source.verify(blob)
         except (StorageFault, OSError):
             return False
-        del self._faults[blob.name]
+
+        del self._faults[blob.name]  # before the copy, which may record a new fault
         await asyncio.to_thread(self._bring, blob, overwrite=True)
         return True
 
 
 class RestoringCopy(BlobCopy):
-    """Links or copies the blobs of a backup in a plain folder. :meth:`run` also raises CommandFailed."""
+    """Links or copies the blobs of a backup in a plain folder.
+
+    A read error does not count as damage here, because shares also give it for intact files. The read is
+    retried, and :meth:`run` raises CommandFailed if it keeps failing.
+    """
 
     _restores = True
 
     def _bring(self, blob: Blob, *, overwrite: bool = False) -> int:
-        return retried(partial(super()._bring, blob, overwrite=overwrite), self._source.path(blob.name))
+        bring = partial(super()._bring, blob, overwrite=overwrite)
+        return retried(bring, self._source.path(blob.name))
 
     def _is_lost(self, error: OSError) -> bool:
-        return error.errno == errno.ENOENT and is_present(Path(self._source.root))  # it may be unmounted
+        # If the whole backup has disappeared, it may only be unmounted.
+        return error.errno == errno.ENOENT and is_present(Path(self._source.root))
 
 
 async def sync_blob_folders(store: LocalBackend) -> None:
-    """Sync the names of all blobs on all disks, including those that a killed command has left.
+    """Sync the directory entries of all blobs on all disks. Raises StorageFault.
 
-    Raises StorageFault.
+    This includes the folders that this run has not changed, because a killed run may have left files there.
     """
 
     def sync(ending: int, disk: BlobFolder) -> None:
@@ -264,8 +326,11 @@ def fault_of_row(blob: Blob) -> str:
     """Why no file can belong to the values of a row, or an empty text."""
     if not is_blob_name(blob.name):
         return invalid_name(blob.name)
-    is_valid = isinstance(blob.size, int) and 0 <= blob.size < MAX_SIZE
-    return "" if is_valid else f"blob {blob.name} has the invalid size {blob.size!r:.40}"
+
+    has_valid_size = isinstance(blob.size, int) and 0 <= blob.size < MAX_SIZE
+    if not has_valid_size:
+        return f"blob {blob.name} has the invalid size {blob.size!r:.40}"
+    return ""
 
 
 def fault_of_file(path: Path, blob: Blob) -> str:
@@ -273,38 +338,47 @@ def fault_of_file(path: Path, blob: Blob) -> str:
     status = path.lstat()
     if not stat.S_ISREG(status.st_mode):  # a read would block on a pipe, and follow a link
         return f"{path} is not a regular file"
+
     size = blob.size + trailer_size(blob.size)
-    return (
-        f"{path} has {status.st_size:,} bytes instead of {size:,}"
-        if status.st_size > size + MAX_SURPLUS
-        else ""
-    )
+    if status.st_size > size + MAX_SURPLUS:
+        return f"{path} has {status.st_size:,} bytes instead of {size:,}"
+    return ""
 
 
-async def in_groups(work: Callable[[Item], Awaitable[T]], blobs: Sequence[Item]) -> list[T]:
-    """The results for all blobs, :data:`AT_ONCE` at a time. After an error, no further work begins."""
+async def in_groups(work: Callable[[Item], Awaitable[T]], items: Sequence[Item]) -> list[T]:
+    """Run ``work`` for each item, :data:`AT_ONCE` at a time, and return the results in order.
+
+    After an error, no further work begins. The first error is raised when the running work has ended.
+    """
     results = dict[int, T]()
     errors = list[BaseException]()
-    waiting = enumerate(blobs)
+    waiting = enumerate(items)  # the workers share this iterator, so each item is taken once
 
-    async def take_turns() -> None:
+    async def worker() -> None:
         try:
-            while not errors and (turn := next(waiting, None)):
-                results[turn[0]] = await work(turn[1])
-        except BaseException as error:  # it is raised when the other work has ended
+            for index, item in waiting:
+                if errors:
+                    return
+                results[index] = await work(item)
+        except BaseException as error:
             errors.append(error)
 
-    await asyncio.gather(*(take_turns() for _ in blobs[:AT_ONCE]))
+    worker_count = min(len(items), AT_ONCE)
+    await asyncio.gather(*(worker() for _ in range(worker_count)))
     if errors:
         raise errors[0]
-    return [results[at] for at in range(len(blobs))]
+    return [results[index] for index in range(len(items))]
 
 
 async def copy_blob(source: StorageBackend, target: StorageBackend, blob: Blob) -> None:
-    """Copy a blob with its label, and check each block. Raises StorageFault."""
+    """Copy a blob between backends, and check each block. Raises StorageFault.
+
+    The copy keeps the blob's label, from which ``salvage`` can tell its object without the database.
+    """
     reader = await source.open(blob)
     try:
-        place = Target(bucket="", key="", label=await source.read_label(blob.name))
+        label = await source.read_label(blob.name)
+        place = Target(bucket="", key="", label=label)
         staged = await target.stage(blob.name, size=blob.size, target=place)
         try:
             async for piece in reader:
@@ -320,9 +394,9 @@ async def copy_blob(source: StorageBackend, target: StorageBackend, blob: Blob) 
 
 @contextlib.asynccontextmanager
 async def started(root: Path, store: str) -> AsyncIterator[LocalBackend]:
-    """A started backend for the blobs of a store in the folder ``root``.
+    """Run a backend in the folder ``root``, for the store with the id ``store``.
 
-    Raises BackendFailed, StoreMismatch.
+    Raises BackendFailed, and StoreMismatch if the folder belongs to another store.
     """
     backend = LocalBackend(root)
     await backend.start(store, fresh=True)
@@ -333,39 +407,47 @@ async def started(root: Path, store: str) -> AsyncIterator[LocalBackend]:
 
 
 def unshare_lock(objects: Path) -> None:
-    """Call this before a backend starts in a backup, because it writes its lock file. Raises OSError.
+    """Remove the lock file of a backup if it has other hard links. Raises OSError.
 
-    That file may be a hard link to any other, and is one in a copy from ``cp -al``.
+    Call this before a backend starts there. The backend writes to its lock file, which would also change the
+    linked file. That may be any file, such as the lock of a copy that ``cp -al`` has made.
     """
+    lock = objects / "lock"
     with contextlib.suppress(FileNotFoundError):
-        if (objects / "lock").lstat().st_nlink > 1:
-            (objects / "lock").unlink()
+        if lock.lstat().st_nlink > 1:
+            lock.unlink()
 
 
 async def remove_unused_blobs(database: Path, objects: Path) -> None:
-    """Remove blobs from a backup that its database does not use, because their objects were deleted."""
+    """Delete each file in the blob folders of ``objects`` that no row of the database names."""
     scan = Scan(database)
-    remover = FileRemover()  # the backup may have the last link to a file on the disk of a running server
+    # The backup may have the last link to a large file on the disk of a running server. The remover frees
+    # such a file gradually, so that the server's writes do not stall.
+    remover = FileRemover()
 
-    async def judge(paths: Sequence[Path]) -> None:
-        known = await scan.known([path.name for path in paths])
+    async def remove_unused(paths: Sequence[Path]) -> None:
+        used = await scan.known([path.name for path in paths])
         for path in paths:
-            if path.name not in known:
+            if path.name not in used:
                 await remover.wait_for_backlog()
                 remover.remove(path)
 
     paths: list[Path] = []
-    for number in ENDINGS:
-        paths += files_in(objects / "blobs" / f"{number:02x}")
+    for ending in ENDINGS:
+        paths += files_in(objects / "blobs" / f"{ending:02x}")
         if len(paths) >= LOOKUP_BATCH:
-            await judge(paths)
+            await remove_unused(paths)
             paths.clear()
-    await judge(paths)
+    await remove_unused(paths)
     await remover.wait_until_freed()
 
 
 def files_in(folder: Path) -> list[Path]:
-    """Raises OSError if the folder has become a symbolic link while the blobs were copied."""
+    """List the entries of a blob folder, except directories.
+
+    Raises OSError if the folder or one of the two above it has become a symbolic link during the run.
+    Otherwise the caller could delete files outside the backup.
+    """
     if any(path.is_symlink() for path in (folder, *folder.parents[:2])):
         raise OSError(errno.ELOOP, "is behind a symbolic link", str(folder))
     with os.scandir(folder) as entries:

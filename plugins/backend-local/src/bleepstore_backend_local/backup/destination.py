@@ -1,4 +1,15 @@
-"""Checks that the destination of a backup is the place that the operator means. They change nothing."""
+"""Checks that the destination folder of a backup is the place that the operator means.
+
+Two mistakes would silently put a backup on the wrong disk, so they are refused:
+
+- The destination is the address of another machine, such as ``me@nas:/backups``. It would become the name of
+  a local folder (:func:`check_local`).
+- The backup disk is not mounted, so the backup would go into the bare mount point (:func:`check_mounted`).
+  The caller skips this check if the operator gives ``--allow-unmounted``.
+
+A destination on a disk of the store, in memory, or inside a container is accepted with a warning. Nothing in
+this module writes or deletes a file.
+"""
 
 from __future__ import annotations
 
@@ -32,27 +43,34 @@ class Destination(NamedTuple):
     """Where a backup is, as ``BackupRun`` records it."""
 
     file_system: str
+    """``store`` if the store uses the same file system, ``root`` for that of ``/``, or else ``other``."""
     mount_point: str
     same_disk: bool | None
+    """Whether it shares a disk with the store. ``None`` if it does not, but is in memory or a container."""
 
 
 def place_of(text: str) -> str:
     """The name of a destination in the record and in messages. An address loses its password and query."""
     if not _is_remote(text):
         return os.path.realpath(text)
-    return re.sub(r"^((?:[^/]*//)?[^/:@]*):(?!//).*@", r"\1@", text).partition("?")[0]
+
+    without_password = re.sub(r"^((?:[^/]*//)?[^/:@]*):(?!//).*@", r"\1@", text)
+    without_query, _, _ = without_password.partition("?")
+    return without_query
 
 
 def check_local(text: str) -> None:
-    """Raises CommandFailed for the address of another machine, which would become the name of a folder."""
+    """Refuse the address of another machine, even if a local folder has that name. Raises CommandFailed."""
     if not _is_remote(text):
         return
+
     place = place_of(text)
     remedy = "mount the other machine (NFS, SMB, sshfs), or back up to a folder and copy it with `rsync -aH`"
     if text.lower().startswith(("s3:", "http:", "https:")):
         remedy = "for S3, name s3://BUCKET/PREFIX, and set backup.aws.endpoint_url if it is not AWS"
     elif text.lower().startswith("file:"):
         remedy = "write three slashes, as in file:///mnt/backups"
+
     message = (
         f"{place}: is an address, but a backup needs a folder on this machine or a storage URL: {remedy}"
     )
@@ -63,41 +81,70 @@ def check_local(text: str) -> None:
 
 def describe(folder: Path, database: Path, objects: Path | None) -> Destination:
     """Compare the disk of a folder with those of the store. Raises OSError."""
-    own = file_system_of(folder)
-    store = [*_file_systems_of_store(database, objects)]
-    if any(other.device == own.device for other in store):
-        return Destination("store", str(own.mount_point), same_disk=True)
-    kind = "root" if own.device == file_system_of(Path("/")).device else "other"
-    is_same = any(other.disks & own.disks for other in store)
-    return Destination(kind, str(own.mount_point), None if own.is_transient and not is_same else is_same)
+    of_backup = file_system_of(folder)
+    of_store = [*_file_systems_of_store(database, objects)]
+    mount_point = str(of_backup.mount_point)
+    if any(file_system.device == of_backup.device for file_system in of_store):
+        return Destination("store", mount_point, same_disk=True)
+
+    is_on_root = of_backup.device == file_system_of(Path("/")).device
+    kind = "root" if is_on_root else "other"
+
+    # Different file systems can be on one disk, for example as partitions.
+    shares_disk = any(file_system.disks & of_backup.disks for file_system in of_store)
+    if of_backup.is_transient and not shares_disk:
+        return Destination(kind, mount_point, same_disk=None)
+    return Destination(kind, mount_point, same_disk=shares_disk)
 
 
 def check_mounted(folder: Path, destination: Destination, runs: Sequence[BackupRun]) -> None:
-    """Raises CommandFailed if the disk of a folder seems not to be mounted, and OSError."""
-    real = Path(os.path.realpath(folder))
-    if (point := mount_points.unmounted_above(real)) is not None:
+    """Refuse a folder whose disk seems not to be mounted, judged by ``/etc/fstab`` and by earlier backups.
+
+    ``runs`` has the recorded backups of the store, oldest first. Raises CommandFailed, OSError.
+    """
+    real_folder = Path(os.path.realpath(folder))
+    mount_point = mount_points.unmounted_above(real_folder)
+    if mount_point is not None:
         raise CommandFailed(
-            f"{folder}: {mount_points.FSTAB} names a disk for {point}, which is not mounted: {OVERRIDE}"
+            f"{folder}: {mount_points.FSTAB} names a disk for {mount_point}, which is not mounted: {OVERRIDE}"
         )
-    if destination.file_system == "other" or not is_empty(real):
+
+    # Any separate file system is accepted, because operators rotate their disks. A folder with files is
+    # accepted too, because a missing disk would leave it empty.
+    if destination.file_system == "other" or not is_empty(real_folder):
         return
-    earlier = [run for run in runs if run.file_system]
-    for position, run in reversed(list(enumerate(earlier))):
-        point = Path(run.mount_point)
-        # In a container, a volume stays a mount point if the host has not mounted its disk.
-        has_moved = run.file_system == "other" and run.mount_point == destination.mount_point
-        is_mounted = Path(destination.mount_point).is_relative_to(point) and not has_moved
-        if not real.is_relative_to(point) or is_mounted:
-            continue
-        # A later run below this mount point was allowed without the disk. So the override is needed once.
-        later_places = (folder_of(later.place) or later.place for later in earlier[position + 1 :])
-        if any(Path(place).is_relative_to(point) for place in later_places):
-            return
+
+    mount_point = _vanished_mount(real_folder, destination, runs)
+    if mount_point is not None:
         owner = "store's" if destination.file_system == "store" else "root"
         raise CommandFailed(
             f"{folder}: is empty and on the {owner} file system, but the last backup there went to a disk "
-            f"that was mounted at {point}: {OVERRIDE}"
+            f"that was mounted at {mount_point}: {OVERRIDE}"
         )
+
+
+def _vanished_mount(folder: Path, destination: Destination, runs: Sequence[BackupRun]) -> Path | None:
+    """The mount point at or above a folder that had a disk in an earlier run, and has none now, if any."""
+    accepted_runs = [run for run in runs if run.file_system]
+    for position, run in reversed(list(enumerate(accepted_runs))):
+        mount_point = Path(run.mount_point)
+        if not folder.is_relative_to(mount_point):
+            continue
+
+        # In a container, a volume stays a mount point even if the host has not mounted its disk. Then the
+        # only sign is that it was a separate file system in that run, and no longer is.
+        is_bare_volume = run.file_system == "other" and run.mount_point == destination.mount_point
+        is_mounted = Path(destination.mount_point).is_relative_to(mount_point) and not is_bare_volume
+        if is_mounted:
+            continue
+
+        # If a later run was allowed there without the disk, so is this one. The operator has to give
+        # --allow-unmounted only once.
+        later_places = (folder_of(later.place) or later.place for later in accepted_runs[position + 1 :])
+        if any(Path(place).is_relative_to(mount_point) for place in later_places):
+            return None
+        return mount_point
+    return None
 
 
 def place_warnings(destination: Destination) -> list[str]:
@@ -110,24 +157,34 @@ def place_warnings(destination: Destination) -> list[str]:
 
 
 def only_metadata(directory: Path) -> str:
-    """The line that ``backup`` prints for a store without blobs."""
+    """The line that ``backup`` prints for a gateway or a served folder, whose objects it does not copy."""
     gateway = "This is only the metadata of a gateway. The objects are in the cloud."
     return folder_records.backup_line(directory) or gateway
 
 
 def _is_remote(text: str) -> bool:
+    """Whether a destination looks like an address, and not like a path that this system can open."""
     if Path(text).drive:  # on Windows, a letter or a share
         return False
-    is_share = re.match(r"//[^/]", text) and not os.path.lexists(f"/{text.split('/')[2]}")
-    return bool(is_share or REMOTE.match(text))
+
+    # "//nas/backups" is a network share, unless there is a local "/nas".
+    if re.match(r"//[^/]", text):
+        host, _, _ = text.removeprefix("//").partition("/")
+        if not os.path.lexists(f"/{host}"):
+            return True
+    return REMOTE.match(text) is not None
 
 
 def _file_systems_of_store(database: Path, objects: Path | None) -> Iterator[FileSystem]:
+    """The file systems of the database, of the objects, and of each further disk that answers."""
     yield file_system_of(database)
-    if objects is not None:
-        yield file_system_of(objects)
-        with contextlib.suppress(OSError, BackendFailed):  # the backup reports faults of disks itself
-            for disk in read_list(objects)[1:]:
-                with contextlib.suppress(OSError):
-                    if in_time(is_present, Path(disk.path, "blobs")):
-                        yield in_time(file_system_of, disk.path)
+    if objects is None:
+        return
+
+    yield file_system_of(objects)
+    with contextlib.suppress(OSError, BackendFailed):  # the backup reports faults of disks itself
+        further_disks = read_list(objects)[1:]
+        for disk in further_disks:
+            with contextlib.suppress(OSError):
+                if in_time(is_present, Path(disk.path, "blobs")):
+                    yield in_time(file_system_of, disk.path)

@@ -1,4 +1,23 @@
-"""Creates a store from a backup, for ``bleepstore restore``."""
+"""Creates a store from a backup, for ``bleepstore restore``.
+
+:func:`restore` reads a backup in a plain folder. :class:`NewStore` has the steps that it shares with a
+restore from a URL. A backup has a database and *blobs*, the files with the data of objects. That of a gateway
+or a served folder has only the database. A *trial* is a test restore, whose store changes nothing outside.
+
+The blobs are copied first, and the database gets its name last. So a server refuses to start after an
+interrupted restore, and the same command continues it. The data of the backup is never changed.
+
+A restore refuses (CommandFailed) before it removes or copies anything if
+
+- the backup is unfinished or being updated, or its database is damaged or was tampered with,
+- the backup is of another kind of store than the configuration and the options describe,
+- the new store's disk is not mounted, or a further disk has the files of another store, or
+- the directory has a store that is running or was used, or the log of a database that is gone.
+
+The only store that it deletes is an *unused* one: without objects, uploads, users or jobs, and with only the
+buckets of the configuration. Damaged or missing blobs and data keys do not stop a restore. It lists them, and
+ends with exit code 1.
+"""
 
 from __future__ import annotations
 
@@ -84,30 +103,32 @@ class NewStore:
 
     database: Path
     objects: Path | None
-    """``None`` if the backup has only metadata."""
+    """The folder for the blobs. ``None`` if the backup has only metadata."""
     settings: Settings
     disks: Sequence[Path]
+    """The further disks that ``--disk`` names."""
     complete: Callable[[str], str]
+    """Adds the data directory or configuration to the commands that a text has in backticks."""
     serves_folder: bool
     is_trial: bool
 
     @classmethod
     def of(cls, options: Namespace, *, serves_folder: bool) -> NewStore:
-        """Raises CommandFailed if the options do not fit this kind of store."""
+        """Describe the new store. Raises CommandFailed if the options do not fit this kind of store."""
         database, objects = places_of(options.settings)
-        for is_asked, part in (
-            (serves_folder, "served folders"),
-            (options.disk, "stores with several disks"),
-        ):
-            if is_asked and (refusal := system.not_on_windows(part)):
-                raise CommandFailed(refusal)
-        objects = None if serves_folder else objects
+        if serves_folder:
+            _refuse_on_windows("served folders")
+            objects = None
+        if options.disk:
+            _refuse_on_windows("stores with several disks")
+
         if objects is None and (options.missing or options.disk):
             is_folder = serves_folder or options.settings.storage.backend == "files"
             reason = "This backup has only metadata" if is_folder else "A gateway has no files"
             raise CommandFailed(f"--missing and --disk need the backup of a local store. {reason}")
         if serves_folder and is_present(database.parent / OBJECTS):
             raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
+
         return cls(
             database=database,
             objects=objects,
@@ -124,11 +145,14 @@ class NewStore:
 
     @property
     def work_folder(self) -> Path:
-        """A restore from a URL rebuilds the database in it."""
+        """The folder in which a restore from a URL rebuilds the database."""
         return self.database.with_name(f"{self.database.name}.restoring")
 
     def check_free(self) -> None:
-        """Raises CommandFailed if there is a store that was used, or a file with data of one."""
+        """Refuse the directory if a restore could destroy data in it, or if its disk is not mounted.
+
+        Raises CommandFailed.
+        """
         database = self.database
         if is_present(database):
             if not is_unused(database, self.objects, configured_buckets(self.settings)):
@@ -136,179 +160,267 @@ class NewStore:
                     f"{database}: there is a store already: restore into a new directory, or bring back only "
                     "its lost files with --missing"
                 )
-        elif why := why_no_new_store(database.parent, self.objects):
-            raise CommandFailed(why)
-        elif left := files_with_data(database):  # SQLite would apply a log to the restored database
-            raise CommandFailed(f"{left[0]}: is of a database that is gone: move {database}-* away first")
+            return
+
+        unmounted = why_no_new_store(database.parent, self.objects)
+        if unmounted:
+            raise CommandFailed(unmounted)
+
+        # SQLite would apply a leftover log to the restored database.
+        leftovers = files_with_data(database)
+        if leftovers:
+            raise CommandFailed(
+                f"{leftovers[0]}: is of a database that is gone: move {database}-* away first"
+            )
 
     @contextlib.asynccontextmanager
     async def locked(self, store: str) -> AsyncIterator[None]:
-        """Create the directory, and keep servers out of it. ``store``: the id of the backup."""
+        """Create the directory, and keep servers out of it. ``store`` is the store id in the backup."""
         if self.objects is not None:
             check_disks(self.objects, store, self.disks)
         make_folder(self.directory)
         with await directory_locks.admit(lock_path(self.database), directory_locks.new_token()):
+            # A server may have used the directory since the caller checked it. Now none can.
             self.check_free()
             if self.is_trial:
+                # The mark is written before any data, so that a trial never looks like a real store.
                 begin_trial(self.database)
             yield
             lock_path(self.database).unlink()
 
     @contextlib.asynccontextmanager
     async def started(self, store: str) -> AsyncIterator[LocalBackend]:
-        """The backend with all its disks."""
+        """Run the backend of the new store, with all its disks."""
         assert self.objects is not None
         if self.disks or is_present(self.objects / DISK_LIST):
+            # The first start writes the store id, which the marks of the further disks need.
             async with started(self.objects, store):
                 await asyncio.to_thread(attach_disks, self.objects, self.disks)
         async with started(self.objects, store) as target:
             yield target
 
     def put_database(self, backup: Path, bring: Callable[[Path, Path], object] = copy_file) -> list[str]:
-        """Bring the database, make it safe to run, and give it its name. Returns lines for the operator."""
-        new = self.database.with_name(f"restored-{self.database.name}")
-        for path in new.parent.glob(f"{new.name}*"):  # SQLite would apply the journal of an interrupted run
+        """Install the backup's database, which completes the store. Returns lines for the operator.
+
+        ``bring`` copies or moves the file.
+        """
+        temporary = self.database.with_name(f"restored-{self.database.name}")
+        # SQLite would apply the journal of an interrupted restore to the new copy.
+        for path in temporary.parent.glob(f"{temporary.name}*"):
             path.unlink()
-        bring(backup, new)
-        foreign = check_schema(new)  # again, because other people may be able to change the backup
-        with contextlib.closing(connect(new, read_only=False)) as connection:
-            dropped = drop_objects(connection, foreign)
+        bring(backup, temporary)
+
+        # The copy is checked again, because other people may have changed the backup since the first check.
+        foreign_schema = check_schema(temporary)
+        with contextlib.closing(connect(temporary, read_only=False)) as connection:
+            dropped = drop_objects(connection, foreign_schema)
+            # Jobs are suspended and sessions ended before the rename, so that no server can resume them.
             precautions = after_restore(connection, as_trial=self.is_trial)
-        # Other records stay: losses until they are acknowledged, and damaged objects because files are
-        # reused.
+
+        # These two records are about the directory's previous database. Other problems stay: losses until
+        # they are acknowledged, and damaged objects because their files are reused.
         Problems(self.directory).resolve(DAMAGED_METADATA)
         (self.directory / TESTED_KEYS).unlink(missing_ok=True)
         if is_present(self.work_folder):
             shutil.rmtree(self.work_folder)
-        file_calls.replace(new, self.database)
+
+        # The rename is last, because a repeated restore refuses the finished store, and could not clean up.
+        file_calls.replace(temporary, self.database)
         sync_folder(self.directory)
+
         lines = [f"The new store leaves out {item}, which this release does not create." for item in dropped]
-        return [*map(self.complete, (*lines, *precautions.lines()))]
+        lines += precautions.lines()
+        return [self.complete(line) for line in lines]
 
     async def rule_lines(self, database: Path) -> Sequence[str]:
-        """What the restored store will delete and send, or that it is a trial."""
+        """Lines about what the restored store will delete and replicate, or that it is a trial."""
         if self.is_trial:
             return (TRIAL,)
-        shared = None if self.objects is not None else "served folder" if self.serves_folder else "cloud"
-        lines = [*await acting_rules(database, shared), *await due_rules(database, self.settings.lifecycle)]
-        return [*map(self.complete, lines)]
+
+        # A store without blobs shares its objects with the original, so its rules delete the real ones.
+        shared_place = None
+        if self.objects is None:
+            shared_place = "served folder" if self.serves_folder else "cloud"
+
+        lines = list(await acting_rules(database, shared_place))
+        lines += await due_rules(database, self.settings.lifecycle)
+        return [self.complete(line) for line in lines]
 
     def exclusion_lines(self) -> list[str]:
-        """Call it before the record is restored. An existing record has the present names. Raises OSError."""
+        """A warning if the names that a served folder excludes may be out of date. Raises OSError.
+
+        The directory's own record of the folder has the current names, if it exists. So call this before the
+        backup's record is restored.
+        """
         if self.serves_folder and record_text(self.directory).strip() in ("", "{}"):
             return [UNKNOWN_EXCLUSIONS]
         return []
 
     def access_lines(self, database: Path) -> list[str]:
-        """A trial has no clients to keep out, and the printed commands could reach its original."""
-        return [] if self.is_trial else [*map(self.complete, access_lines(database))]
+        """Lines about the sessions that have ended, and the users and keys that are valid again."""
+        if self.is_trial:
+            # A trial has no clients to keep out, and the printed commands could reach its original.
+            return []
+        return [self.complete(line) for line in access_lines(database)]
 
     def unverified_lines(self, *, verify: bool) -> list[str]:
-        return [NOT_VERIFIED] if verify and self.objects is None else []
+        """A note if ``--verify`` had no objects to check."""
+        if verify and self.objects is None:
+            return [NOT_VERIFIED]
+        return []
 
     def start_lines(self) -> list[str]:
+        """The command that starts the store, if it serves a folder."""
         if not self.serves_folder:
             return []
+
         line = self.complete(start_line(self.directory, self.settings))
-        return [f"{line.removesuffix('`')}{FREE_PORTS * self.is_trial}`"]
+        port_options = FREE_PORTS if self.is_trial else ""
+        return [f"{line.removesuffix('`')}{port_options}`"]
 
     def rescan_lines(self) -> list[str]:
+        """The command that updates the store from its cloud, if it is a gateway."""
         is_gateway = self.objects is None and not self.serves_folder
-        return [RESCAN + self.complete("`bleepstore rescan --fix`")[1:-1]] if is_gateway else []
+        if not is_gateway:
+            return []
+        return [RESCAN + _without_backticks(self.complete("`bleepstore rescan --fix`"))]
 
 
-def _check_backup(folder: Path, *, for_gateway: bool) -> None:
-    """Raises CommandFailed or MetadataFailed if the database of a backup cannot be restored."""
+def _without_backticks(command: str) -> str:
+    return command[1:-1]
+
+
+def _refuse_on_windows(feature: str) -> None:
+    refusal = system.not_on_windows(feature)
+    if refusal:
+        raise CommandFailed(refusal)
+
+
+def _check_backup(folder: Path, *, metadata_only: bool) -> None:
+    """Refuse a backup that is damaged, unsafe or of the wrong kind. Raises CommandFailed, MetadataFailed."""
     backup = folder / DATABASE
     check_schema(backup)
-    if (finding := first_damage(backup)) is not None:
+    finding = first_damage(backup)
+    if finding is not None:
         raise CommandFailed(
             f"{backup}: is damaged ({finding}): restore another backup, or run "
             f"`bleepstore salvage {shlex.quote(str(folder))} NEW`"
         )
-    if for_gateway and is_present(folder / OBJECTS):
-        raise CommandFailed(f"{folder}: {NOT_OF_GATEWAY}")
-    if not for_gateway and not is_present(folder / OBJECTS):
+
+    has_blobs = is_present(folder / OBJECTS)
+    if metadata_only:
+        if has_blobs:
+            raise CommandFailed(f"{folder}: {NOT_OF_GATEWAY}")
+        return
+
+    if not has_blobs:
         raise CommandFailed(
             f"{folder}: has no {OBJECTS}/. For a gateway, give its configuration with --config"
         )
-    if not for_gateway:
-        check_names(backup)
+    check_names(backup)  # the name of a blob must not lead out of the store
 
 
 async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
-    """Create a store from a backup in a folder. Returns the exit code.
+    """Create a store from the backup in ``folder``, print the result, and return the exit code.
 
-    The database is written last. So a server refuses to start after an interrupted restore, and the same
-    command continues it. Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed, MetadataUnavailable,
-    BackendFailed, StoreMismatch.
+    Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed, MetadataUnavailable, BackendFailed,
+    StoreMismatch.
     """
     backup = folder / DATABASE
     objects = new.objects
-    settings = new.settings
-    damage = RestoredDamage()
-    changes = ""
     check_backup_files(folder, to_restore=True)
     if not is_present(backup):
         raise CommandFailed(f"{folder}: holds no finished backup (bleepstore restore DIR BACKUP)")
     new.check_free()
-    is_plain_copy = objects is None and not is_present(folder / BACKUP_MARKER)  # from SQLite's VACUUM INTO
-    with contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True):
-        await asyncio.to_thread(_check_backup, folder, for_gateway=objects is None)
-        notes, rules = read_notes(folder), await new.rule_lines(backup)
-        exclusions = new.exclusion_lines()
+
+    # The lock keeps a backup run from deleting blobs during the restore. A database that was copied with
+    # SQLite's VACUUM INTO has no marker to lock.
+    is_plain_copy = objects is None and not is_present(folder / BACKUP_MARKER)
+    backup_lock = contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True)
+    with backup_lock:
+        await asyncio.to_thread(_check_backup, folder, metadata_only=objects is None)
+        notes = read_notes(folder)
+        rule_lines = await new.rule_lines(backup)
+        exclusion_lines = new.exclusion_lines()
+
+        damage = RestoredDamage()
+        changes = ""
         async with new.locked(store_id(backup)):
-            remove_store(new.database, objects)
-            if record := record_text(folder):
-                write_record(new.directory, record)
+            remove_store(new.database, objects)  # locked() has checked that it is unused
+            served_folder_record = record_text(folder)
+            if served_folder_record:
+                write_record(new.directory, served_folder_record)
             if objects is not None:
                 damage, changes = await _copy_files(folder, new, verify=options.verify, as_json=options.json)
-            advice = await asyncio.to_thread(new.put_database, backup)
+            # The database is last. With it, a server would start even though blobs are still missing.
+            database_lines = await asyncio.to_thread(new.put_database, backup)
+
+        # The store is complete. The remaining steps record its damage, and report.
         place = str(await asyncio.to_thread(folder.absolute))
         await damage.record(options.open_store, [place])
         contents = await asyncio.to_thread(summary, backup)
-        keys, states = await check_restored_keys(folder, settings.encryption), kept_states(folder)
-        code = FOUND if keys.faulty or damage.blobs else DONE
-        unused = UnusedFiles() if objects is None else await unused_files(backup, objects)
-        facts = {**contents._asdict(), "intact": code == DONE, "unused_files": unused.files}
-        facts |= {"trial": True} if new.is_trial else {}
+        keys = await check_restored_keys(folder, new.settings.encryption)
+        states = kept_states(folder)
+        is_intact = not keys.faulty and not damage.blobs
+        unused = UnusedFiles()
+        if objects is not None:
+            unused = await unused_files(backup, objects)
+
+        document = {
+            "directory": str(new.directory),
+            **contents._asdict(),
+            "intact": is_intact,
+            "unused_files": unused.files,
+        }
+        if new.is_trial:
+            document["trial"] = True
+
+        lines = new.unverified_lines(verify=options.verify)
+        if objects is not None and not options.verify:
+            lines.append(new.complete(NOT_READ))
+        repair_command = new.complete(f"`bleepstore restore {shlex.quote(place)} --missing`")
+        lines += damage.lines("the backup", _without_backticks(repair_command))
+        lines += map(new.complete, (*keys.lines, *unused.lines()))
+        if states:
+            lines.append(states_line(states))
+
         print_outcome(
-            {"directory": str(new.directory), **facts},
+            document,
             f"{new.directory}: {contents}{changes}",
-            *new.unverified_lines(verify=options.verify),
-            *([new.complete(NOT_READ)] if objects is not None and not options.verify else ()),
-            *damage.lines(
-                "the backup", new.complete(f"`bleepstore restore {shlex.quote(place)} --missing`")[1:-1]
-            ),
-            *map(new.complete, (*keys.lines, *unused.lines())),
-            *([states_line(states)] if states else ()),
-            *exclusions,
+            *lines,
+            *exclusion_lines,
             *new.start_lines(),
             *new.rescan_lines(),
             *await asyncio.to_thread(key_reminders, backup),
-            *files_to_bring_back(notes.needed_files, backup, new.directory, settings),
-            *advice,
-            *rules,
+            *files_to_bring_back(notes.needed_files, backup, new.directory, new.settings),
+            *database_lines,
+            *rule_lines,
             *await asyncio.to_thread(new.access_lines, backup),
             as_json=options.json,
         )
-    return code
+    return DONE if is_intact else FOUND
 
 
 async def _copy_files(
     folder: Path, new: NewStore, *, verify: bool, as_json: bool
 ) -> tuple[RestoredDamage, str]:
-    """Returns the damage, and a summary of the copied files."""
+    """Copy the blobs into the new store. Returns the damage, and a summary of the copied files."""
     backup = folder / DATABASE
     source = LocalBackend(folder / OBJECTS)
     notes = read_notes(folder)
-    verify |= notes.has_more_damage
+    if notes.has_more_damage:  # the notes do not list all damaged blobs
+        verify = True
+
     async with new.started(store_id(backup)) as target:
-        copy = (RestoringCopy if target.disk_set() is None else SpreadingCopy)(
+        has_one_disk = target.disk_set() is None
+        copy_class = RestoringCopy if has_one_disk else SpreadingCopy
+        copy = copy_class(
             backup, source, target, verify=verify, suspects=notes.damaged_blobs, as_json=as_json
         )
         await copy.run()
-    return await RestoredDamage.of(copy, databases_in_folder(folder)), copy.changes
+
+    damage = await RestoredDamage.of(copy, databases_in_folder(folder))
+    return damage, copy.changes
 
 
 def access_lines(database: Path) -> list[str]:

@@ -1,19 +1,20 @@
-"""Reads all stored data and verifies it.
+"""The scrub: reads all stored data and verifies it, even while the server handles requests.
 
-The work is split into slices by the last two hex digits of the names of blobs, so that only the names of one
-slice are in memory. For each slice, the names in the storage backend are listed first, and then the rows that
-refer to blobs. A possible problem is checked again before it is reported:
+A *blob* holds the data of an object or a part. It is a file of the storage backend, or, if it is small,
+*inline* in the database. Its *holders* are the objects and parts whose rows name it. The work is split into
+*slices* by the *ending* of the blobs' names, their last two hex digits, so that only one slice is in memory.
 
-*damaged, missing, unreadable*
-    The blob may have been deleted after its row was read. So the rows of the blob are read again, and then
-    the blob, while no blob of a row can be removed.
-*stranger*
-    A file without a row may belong to a write in progress, or its row was added after the rows were read. So
-    three things are checked in this order: the journals of writes in progress, the latest rows, and the
-    storage backend. A write that ended before the first check has its row by then, or has left no file
-    behind.
+For each slice, the scrub lists the files first, and then reads the rows. Clients write and delete during this
+time, so each possible problem is checked again before it is reported as a *finding*:
 
-While a disk is missing, the blobs that are on no other disk are only counted. Such a scrub is not complete.
+- A blob that seems damaged, missing or unreadable is a *suspect*. Its object may just have been deleted.
+- A file without a row may belong to a new write. If it does not, it is an *unknown file*.
+
+A scrub deletes nothing. It moves damaged blobs only with ``quarantine``, and unknown files only with
+``trash``. It corrects the counters of buckets, and updates the problems that ``bleepstore status`` shows.
+
+If the database is damaged, :meth:`Scrub.run` reports that and checks no blob. While a disk is missing, the
+blobs that are on no other disk are only counted as unchecked. Such a scrub is not complete.
 """
 
 from __future__ import annotations
@@ -99,7 +100,8 @@ class Totals:
     blob_bytes: int = 0
     inline: int = 0
     inline_bytes: int = 0
-    found: dict[Kind, int] = field(default_factory=lambda: dict.fromkeys(Kind, 0))
+    findings: dict[Kind, int] = field(default_factory=lambda: dict.fromkeys(Kind, 0))
+    """Number of findings of each kind."""
     unchecked: int = 0
     """Number of blobs that may be on a missing disk."""
     missing_disks: set[str] = field(default_factory=set)
@@ -109,7 +111,7 @@ class Totals:
 
     @property
     def clean(self) -> bool:
-        return not any(self.found.values())
+        return not any(self.findings.values())
 
 
 class SliceResult(NamedTuple):
@@ -118,6 +120,8 @@ class SliceResult(NamedTuple):
 
 
 class Scrub:
+    """Checks a whole store with :meth:`run`, or a part of it with :meth:`slice`."""
+
     def __init__(
         self,
         services: Services,
@@ -130,10 +134,12 @@ class Scrub:
         at_once: int = AT_ONCE,
         pacer: Pacer | None = None,
     ) -> None:
-        """``read``: verify the bytes, not only that blobs exist. ``quarantine``: move damaged blobs.
+        """Prepare a scrub that passes each finding to ``report``.
 
-        ``trash``: move files that belong to no object. ``elsewhere``: also read blobs that only other nodes
-        have. Without it, only their existence is checked.
+        ``read``: verify the bytes, not only that blobs exist.
+        ``quarantine``: move damaged blobs to the quarantine folder.
+        ``trash``: move unknown files to the trash folder.
+        ``elsewhere``: also read blobs that only other nodes have. Otherwise only their existence is checked.
         """
         self._services = services
         self._metadata = services.metadata
@@ -145,6 +151,7 @@ class Scrub:
         self._at_once = at_once
         self._pacer = pacer
         self._elsewhere = elsewhere
+
         self._seen: dict[str, int] = {}
         """The sizes of the blobs of the current slice that were checked. Many rows can share a blob."""
         self._suspects: dict[str, Blob] = {}
@@ -161,32 +168,43 @@ class Scrub:
     async def run(self) -> None:
         """Check everything. Raises MetadataUnavailable, and StorageFault if the storage backend is down."""
         if not await self.check_metadata():
-            return  # files of hidden rows would look like strangers
-        first = 0
+            # The damage may hide rows. Their files would look unknown, and could be moved to the trash.
+            return
+
+        first_ending = 0
         names = set[str]()
         begun = self._services.clock()
-        await self._look_at_disks()
+        await self._report_missing_disks()
         for ending in ENDINGS:
             names.update(await self._storage.names(range(ending, ending + 1)))
             if len(names) >= SLICE or ending == ENDINGS[-1]:
-                await self._slice(range(first, ending + 1), names)
-                first = ending + 1
+                await self._check_slice(range(first_ending, ending + 1), names)
+                first_ending = ending + 1
                 names = set()
-        if self._read and not self._damaged and not self.totals.missing_disks:
+
+        # A recorded problem that names no blob can end only when all data is known to be intact.
+        is_all_intact = self._read and not self._damaged and not self.totals.missing_disks
+        if is_all_intact:
             resolve_unnamed(self._services, begun)
         await self.check_counts()
 
     async def check_metadata(self) -> bool:
-        """Check the structure and the rows of the metadata. Returns whether it is whole."""
-        with contextlib.suppress(MetadataUnavailable, OSError):  # the check finds the reason
+        """Check the structure and the rows of the metadata. Returns whether it is intact."""
+        with contextlib.suppress(MetadataUnavailable, OSError):  # find_damage() reports the cause
             measures = {measure.name: measure.value for measure in await self._metadata.measures()}
-            self.totals.has_unchecked_rows = measures.get(PROGRESS, 1) < 1
-        findings, problems = await self._metadata.find_damage(), self._services.problems
+            checksum_progress = measures.get(PROGRESS, 1)
+            self.totals.has_unchecked_rows = checksum_progress < 1
+
+        findings = await self._metadata.find_damage()
+        problems = self._services.problems
         if not findings:
-            if not self.totals.has_unchecked_rows:  # else the damage may be in one of these
+            # Recorded damage may be in a row without a checksum, so it stays recorded while there are any.
+            if not self.totals.has_unchecked_rows:
                 problems.resolve(DAMAGED_METADATA)
             return True
-        problems.record(problem := damaged_metadata(findings[0]))
+
+        problem = damaged_metadata(findings[0])
+        problems.record(problem)
         details = ["; ".join(batch) for batch in _batches(findings, MAX_FINDINGS)]
         details[-1] += f". The objects were not checked. {problem.remedy}"
         for detail in details:
@@ -198,10 +216,12 @@ class Scrub:
         async for bucket in open_and_hidden_buckets(self._services):
             if await self._metadata.is_counted(bucket):
                 continue
+
             if self._metadata.read_only:
                 detail = "the recorded number or size of its objects is wrong"
                 self._add_finding(Finding(kind=Kind.MISCOUNTED, blob=bucket.name, detail=detail))
                 continue
+
             command = CountUsage(**self._services.stamp(), bucket=bucket.id)
             with contextlib.suppress(Refused):  # the bucket was just deleted
                 await self._metadata.apply(command)
@@ -210,11 +230,12 @@ class Scrub:
 
     async def slice(self, endings: range) -> SliceResult:
         """Check the blobs whose names end in one of these hex numbers."""
-        await self._look_at_disks()
-        return await self._slice(endings, set(await self._storage.names(endings)))
+        await self._report_missing_disks()
+        names = set(await self._storage.names(endings))
+        return await self._check_slice(endings, names)
 
-    async def _look_at_disks(self) -> bool:
-        """Whether a disk is missing now. Each one is reported once."""
+    async def _report_missing_disks(self) -> bool:
+        """Report each missing disk, once in a scrub. Returns whether any is missing now."""
         missing = [disk for disk in await self._storage.disks() if disk.fault and disk.state != "drained"]
         for disk in missing:
             self._lacks_disk = True
@@ -226,29 +247,54 @@ class Scrub:
 
     async def _is_behind_missing_disk(self, name: str, fault: StorageFault | None) -> bool:
         """Whether the fault of a blob may come from a missing disk. Then the blob counts as unchecked."""
-        if not isinstance(fault, Unavailable) or not (self._lacks_disk or await self._look_at_disks()):
+        if not isinstance(fault, Unavailable):
             return False
-        self._unchecked.add(name)
-        return True
 
-    async def _slice(self, endings: range, names: set[str]) -> SliceResult:
-        done = endings.start / len(ENDINGS)
-        share = len(endings) / len(ENDINGS)
-        total = len(names) or 1
+        lacks_disk = self._lacks_disk or await self._report_missing_disks()
+        if lacks_disk:
+            self._unchecked.add(name)
+        return lacks_disk
+
+    async def _check_slice(self, endings: range, names: set[str]) -> SliceResult:
+        """Check one slice. ``names`` has its files, which the caller has just listed."""
         begun = self._services.clock()
         self._damaged = {name for name in self._damaged if not has_ending(name, endings)}
-        await self._look_at_disks()
+        await self._report_missing_disks()
+
+        await self._check_rows(endings, names)
+        await self._check_suspects()
+        await self._find_unknown_files(endings, names)  # only the files without a row are left in it
+        if self._read:
+            await self._check_inline(endings)
+            # The recorded problems of intact blobs end here. With a missing disk, some blobs were not read.
+            if not self._lacks_disk:
+                resolve_scrubbed(self._services, endings, begun, self._damaged)
+
+        has_damage = any(has_ending(name, endings) for name in self._damaged)
+        result = SliceResult(has_all_disks=not self._lacks_disk, has_damage=has_damage)
+        self.totals.unchecked += len(self._unchecked)
+        self._unchecked = set()
+        self._lacks_disk = False
+        self.progress = endings.stop / len(ENDINGS)
+        return result
+
+    async def _check_rows(self, endings: range, names: set[str]) -> None:
+        """Check the blob of each row in a slice, several at a time, and take it out of ``names``."""
+        progress_before = endings.start / len(ENDINGS)
+        share_of_slice = len(endings) / len(ENDINGS)
+        file_count = max(len(names), 1)
         blobs = self._metadata.blobs(endings)
-        turn = asyncio.Lock()
+        blobs_lock = asyncio.Lock()  # only one task at a time may advance an asynchronous generator
 
         async def work() -> None:
             while True:
-                async with turn:
+                async with blobs_lock:
                     blob = await anext(blobs, None)
                 if blob is None:
                     return
-                await self._check(blob, names)
-                self.progress = done + share * (1 - len(names) / total)
+
+                await self._check_blob(blob, names)
+                self.progress = progress_before + share_of_slice * (1 - len(names) / file_count)
                 if len(self._suspects) >= BATCH:
                     await self._check_suspects()
                 if self._pacer and self._pacer.is_due:
@@ -258,72 +304,81 @@ class Scrub:
         try:
             await asyncio.gather(*workers)
         finally:
+            # If one worker fails, gather() leaves the others running.
             for worker in workers:
                 worker.cancel()
             await asyncio.wait(workers)
             self._seen.clear()
-        await self._check_suspects()
-        await self._find_unknown_files(endings, names)
-        if self._read:
-            await self._check_inline(endings)
-            if not self._lacks_disk:
-                resolve_scrubbed(self._services, endings, begun, self._damaged)
-        self.totals.unchecked += len(self._unchecked)
-        result = SliceResult(not self._lacks_disk, any(has_ending(name, endings) for name in self._damaged))
-        self._unchecked = set()
-        self._lacks_disk = False
-        self.progress = done + share
-        return result
 
-    async def _check(self, blob: Blob, names: set[str]) -> None:
-        """Check the blob of a row, and remove it from ``names``, the stored files without a row until now."""
+    async def _check_blob(self, blob: Blob, names: set[str]) -> None:
+        """Check the blob of one row, and take it out of ``names``. A fault makes it a suspect."""
         if self._seen.get(blob.name) == blob.size:
             return
-        here = blob.name in names
+
+        is_listed = blob.name in names
         names.discard(blob.name)
-        if blob.name in self._suspects or not self._storage.keeps(blob.name):
+        if blob.name in self._suspects:
             return
-        first = here or (self._elsewhere and blob.name not in self._seen)
+        if not self._storage.keeps(blob.name):  # other nodes of the cluster scrub it
+            return
+
+        # A blob is read and counted once: if it was listed here, or with ``elsewhere``. Otherwise it is only
+        # opened. It is marked as seen before the await, so that no other worker checks it too.
+        is_full_check = is_listed or (self._elsewhere and blob.name not in self._seen)
         self._seen[blob.name] = blob.size
-        fault = await self._fault(blob, read=self._read and first, here=here)
+        fault = await self._fault(blob, read=self._read and is_full_check, is_local=is_listed)
         if await self._is_behind_missing_disk(blob.name, fault):
             return
+
         if fault is not None:
             self._suspects[blob.name] = blob
-        if first and (here or fault is None):
+        exists = is_listed or fault is None
+        if is_full_check and exists:
             self.totals.blobs += 1
             self.totals.blob_bytes += blob.size
 
-    async def _fault(self, blob: Blob, *, read: bool, here: bool = True) -> StorageFault | None:
+    async def _fault(self, blob: Blob, *, read: bool, is_local: bool = True) -> StorageFault | None:
         """The problem of a blob, or ``None``. Without ``read``, only its existence is checked."""
         try:
-            if read and here:
+            if not read:
+                reader = await self._storage.open(blob, 0, 0)  # an empty range
+                await reader.close()
+            elif is_local:
                 await self._storage.verify(blob)
-            elif read:
+            else:
+                # An ordinary read also reaches other nodes, and checks each block.
                 reader = await self._storage.open(blob)
                 try:
                     async for _ in reader:
                         pass
                 finally:
                     await reader.close()
-            else:
-                await (await self._storage.open(blob, 0, 0)).close()
         except StorageFault as fault:
             return fault
         return None
 
     async def _check_suspects(self) -> None:
         """Check the suspects again, and report those that still have a problem and a row."""
-        suspects, self._suspects = self._suspects, {}
+        # Other workers add new suspects while this one waits.
+        suspects = self._suspects
+        self._suspects = {}
         if not suspects:
             return
+
+        # The rows are read first, and reading() keeps their blobs from being removed until the block ends.
+        # Otherwise an object that a client deletes now would be reported as missing.
         with self._metadata.reading():
-            for name, holders in _by_blob(await self._metadata.holders(list(suspects))):
+            all_holders = await self._metadata.holders(list(suspects))
+            for name, holders in _by_blob(all_holders):
                 fault = await self._fault(suspects[name], read=self._read)
                 if fault is not None and not await self._is_behind_missing_disk(name, fault):
                     await self._report_fault(suspects[name], fault, holders)
 
     async def _report_fault(self, blob: Blob, fault: StorageFault, holders: tuple[Holder, ...]) -> None:
+        """Report a confirmed fault, and record its objects as damaged.
+
+        With ``quarantine``, move a damaged blob.
+        """
         name = blob.name
         kind = Kind.UNREADABLE
         moved = None
@@ -333,28 +388,45 @@ class Scrub:
             kind = Kind.DAMAGED
             if self._quarantine:
                 moved = await self._storage.set_aside(name, Aside.QUARANTINE)
+
         detail = "the file is missing" if kind is Kind.MISSING else str(fault)
-        is_mended = moved is not None and await self._fault(blob, read=True) is None
-        detail += "; another copy is intact" if is_mended else ""
+        has_intact_copy = moved is not None and await self._fault(blob, read=True) is None
+        if has_intact_copy:
+            detail += "; another copy is intact"
         self._add_finding(Finding(kind=kind, blob=name, detail=detail, holders=holders, moved=moved))
-        if is_mended:
+        if has_intact_copy:
             return
+
         self._damaged.add(name)
-        # No disk is missing here, so DiskUnavailable is an error of this file, such as a bad sector.
-        if isinstance(fault, DiskUnavailable) or not isinstance(fault, Unavailable):
+        # An outage of the backend says nothing about the object. But no disk is missing here, so
+        # DiskUnavailable is an error of this file, such as a bad sector.
+        is_outage = isinstance(fault, Unavailable) and not isinstance(fault, DiskUnavailable)
+        if not is_outage:
             await record_holders(self._services, holders, detail)
 
     async def _find_unknown_files(self, endings: range, names: set[str]) -> None:
-        """Check the stored files without a row, and report those that belong to no write in progress."""
+        """Report the files among ``names`` that belong to no object and to no write in progress."""
+        # The order of the three checks matters. A write that has ended before the first check has its row by
+        # the second, or has left no file for the third. If the rows were read first, a write could end
+        # between the checks, and the file of a new object would be moved to the trash.
+
+        # 1. Leave out the writes in progress. Then a node catches up with the commits of its cluster.
         if names:
             names -= set(await self._storage.in_flight())
             await self._metadata.current()
+
+        # 2. Leave out the files that have a row by now.
         for batch in _batches(list(names), BATCH):
             names -= await self._metadata.known(batch)
+
+        # 3. Leave out the files that were removed since the listing.
         if names:
             names &= set(await self._storage.names(endings))
+
         for name in sorted(names):
-            moved = await self._storage.set_aside(name, Aside.TRASH) if self._trash else None
+            moved = None
+            if self._trash:
+                moved = await self._storage.set_aside(name, Aside.TRASH)
             self._add_finding(
                 Finding(
                     kind=Kind.UNKNOWN_FILE, blob=name, detail="the file belongs to no object", moved=moved
@@ -370,6 +442,7 @@ class Scrub:
                 continue
             self.totals.inline += 1
             self.totals.inline_bytes += blob.size
+
         for batch in _batches(suspects, BATCH):
             for name, holders in _by_blob(await self._metadata.holders(batch)):
                 detail = "the data in the metadata database is damaged"
@@ -379,16 +452,16 @@ class Scrub:
                 record_damaged_replica(self._services, detail)
 
     def _add_finding(self, finding: Finding) -> None:
-        self.totals.found[finding.kind] += 1
+        self.totals.findings[finding.kind] += 1
         self._report(finding)
 
 
 def _batches(names: Sequence[str], size: int) -> Iterator[Sequence[str]]:
-    for at in range(0, len(names), size):
-        yield names[at : at + size]
+    for start in range(0, len(names), size):
+        yield names[start : start + size]
 
 
 def _by_blob(holders: Iterable[Holder]) -> Iterator[tuple[str, tuple[Holder, ...]]]:
-    blob = attrgetter("blob")
-    for name, found in groupby(sorted(holders, key=blob), blob):
-        yield name, tuple(found)
+    blob_name = attrgetter("blob")
+    for name, group in groupby(sorted(holders, key=blob_name), blob_name):
+        yield name, tuple(group)

@@ -74,7 +74,7 @@ async def _scrub(options: Namespace, services: Services) -> int:
     # Damaged metadata ends it before the first blob.
     keys = await check_data_keys(services) if scrub.progress else ()
     for finding in (_key_finding(row, options) for row in keys if row.is_fault):
-        scrub.totals.found[finding.kind] += 1
+        scrub.totals.findings[finding.kind] += 1
         report(finding)
     for text in unchecked_keys(keys):
         print_error(text)

@@ -32,7 +32,7 @@ def describe(finding: Finding) -> str:
 
 def summary(totals: Totals) -> str:
     """One line with the numbers of checked blobs and of findings."""
-    found = ", ".join(f"{count:,} {kind.value}" for kind, count in totals.found.items() if count)
+    found = ", ".join(f"{count:,} {kind.value}" for kind, count in totals.findings.items() if count)
     if totals.unchecked:
         found += f", {counted(totals.unchecked, 'blob')} not checked"
     return (
@@ -60,4 +60,4 @@ def totals_as_json(totals: Totals) -> dict[str, Any]:
     looked["unchecked"] = totals.unchecked
     if totals.has_unchecked_rows:
         looked["has_unchecked_rows"] = True
-    return {"kind": "summary", **looked, **{kind.value: totals.found[kind] for kind in Kind}}
+    return {"kind": "summary", **looked, **{kind.value: totals.findings[kind] for kind in Kind}}
