@@ -18,6 +18,15 @@ Callers see only plain bytes. ``Attributes.encryption`` of a write is the encryp
 it, the defaults of the bucket and of the server apply.
 """
 
+# Terms:
+#
+# - A *record* is a row of the metadata as it was read, and a *command* is a change of the metadata. The
+#   metadata engine raises `Refused` for a command that it rejects, for example because of a precondition.
+# - A *blob* holds bytes in the storage backend, whose errors are `StorageFault`. *Garbage* is a blob or an
+#   ended upload that no row refers to any more. Background tasks pass it to `drop`.
+# - With *SSE-C*, the client sends the encryption key with each request: the `customer_key`.
+# - The argument `found` is the record of an object that the caller has looked up.
+
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
@@ -151,7 +160,7 @@ class ObjectStore(ABC):
         """
         if claim:
             raise Unsupported("--claim is only for gateways, and this storage backend is not one")
-        if self.metadata.attached:
+        if self.metadata.attached:  # this process is a command, and a server may use the store
             await self.storage.attach(self.metadata.store_id)
         else:
             await self.storage.start(self.metadata.store_id, fresh=self.metadata.fresh)
@@ -223,27 +232,31 @@ class ObjectStore(ABC):
             storage_class=bucket.default_storage_class,
             encryption=encryption,
         )
+
         from bleepstore.objects.server_body import ServerBody
 
         body = ServerBody(content, algorithm=DEFAULT_ALGORITHM)
-        origin = Origin(requester=SERVER, address=SERVER, request_id=id)
         received = await self.receive(body, NewObject(bucket, key, attributes))
-        return await received.commit(
-            CommitObject(
-                id=id,
-                at=at,
-                bucket=bucket.id,
-                key=key,
-                content=received.content,
-                etag=received.md5,
-                properties=ObjectProperties(
-                    owner=owner or bucket.owner,
-                    acl=acl,
-                    attributes=replace(attributes, checksum=received.checksum),
-                ),
-                origin=origin.dump() if NOTIFICATION in bucket.documents else None,
-            )
+
+        origin = None
+        if NOTIFICATION in bucket.documents:  # the event names the server as its requester
+            origin = Origin(requester=SERVER, address=SERVER, request_id=id).dump()
+        properties = ObjectProperties(
+            owner=owner or bucket.owner,
+            acl=acl,
+            attributes=replace(attributes, checksum=received.checksum),
         )
+        command = CommitObject(
+            id=id,
+            at=at,
+            bucket=bucket.id,
+            key=key,
+            content=received.content,
+            etag=received.md5,
+            properties=properties,
+            origin=origin,
+        )
+        return await received.commit(command)
 
     async def check_quota(self, target: NewObject | NewPart, size: int | None) -> None:
         """Check the quotas before a body of ``size`` bytes is read. Raises Refused QUOTA_EXCEEDED.
@@ -251,22 +264,29 @@ class ObjectStore(ABC):
         The commit checks them again, because other writes may have used the space in the meantime.
         """
         if size is None:
-            return
+            return  # the length is not known yet, so only the commit can check it
         bucket = target.bucket
-        used = await self.metadata.quotas(bucket)
-        if not used:
+        quotas = await self.metadata.quotas(bucket)
+        if not quotas:
             return
+
+        added_objects = 0
+        replaced_bytes = 0
         if isinstance(target, NewObject):
-            old = None
-            if VERSIONING not in bucket.documents:
-                _, old = await self.metadata.object(bucket.name, target.key)
-            replaced, objects = (0, 1) if old is None else (old.size, 0)
+            replaced = None
+            if VERSIONING not in bucket.documents:  # otherwise the write counts as a further version
+                _, replaced = await self.metadata.object(bucket.name, target.key)
+            if replaced is None:
+                added_objects = 1
+            else:
+                replaced_bytes = replaced.size
         else:
+            # A part replaces an earlier one with its number.
             parts = await self.metadata.parts(target.upload.segments, after=target.number - 1, limit=1)
-            replaced = sum(part.size for part in parts if part.number == target.number)
-            objects = 0
-        for one in used:
-            one.check(objects, size - replaced)
+            replaced_bytes = sum(part.size for part in parts if part.number == target.number)
+
+        for quota in quotas:
+            quota.check(added_objects, size - replaced_bytes)
 
     @abstractmethod
     async def copy(self, source: ObjectRecord, bucket: BucketRecord, command: CopyObject) -> Committed:
@@ -278,13 +298,14 @@ class ObjectStore(ABC):
     ) -> Committed:
         """Copy a range of an object to a part of an upload.
 
-        Raises the errors of :meth:`copy`, and BlobMissing also if the upload no longer exists.
+        Raises the errors of :meth:`copy`. BlobMissing can also mean that the upload no longer exists.
         """
 
     def copies_unread(self, source: ObjectRecord, target: NewObject | NewPart) -> bool:
         """Whether a copy needs no keys and no data: its bytes are shared, or the cloud copies them.
 
-        ``target`` has the result of :meth:`choose_encryption`. If not, :meth:`receive_copy` saves a pass.
+        ``target`` must have the encryption that :meth:`choose_encryption` returned. If the result is false,
+        a caller that needs the digests can use :meth:`receive_copy`, so that the data is read only once.
         """
         return True
 
@@ -316,13 +337,14 @@ class ObjectStore(ABC):
         return Deleted(was_there=await self.delete(bucket, command))
 
     async def delete(self, bucket: BucketRecord, command: DeleteObject) -> bool:
-        """The name of :meth:`remove` in earlier releases. Returns whether there was something to delete."""
-        return (await self.remove(bucket, command)).was_there
+        """Delete like :meth:`remove`, whose old name this is. Returns whether anything was deleted."""
+        deleted = await self.remove(bucket, command)
+        return deleted.was_there
 
     # --- encryption -----------------------------------------------------------------------------------
 
     def check_encryption(self, algorithm: str) -> None:
-        """Raises S3Error NotImplemented if the store cannot encrypt objects in this way."""
+        """Check that the store supports this encryption. Raises S3Error NotImplemented."""
         message = f"The storage backend or the metadata engine of this server does not support {algorithm}."
         raise S3Error("NotImplemented", message, Header="x-amz-server-side-encryption")
 
@@ -405,7 +427,9 @@ class ObjectStore(ABC):
         customer_key: CustomerKey | None = None,
     ) -> AsyncGenerator[bytes, None]:
         """Yield ``length`` bytes from ``start``, by default all. Raises the errors of :meth:`open`."""
-        body = await self.open(found, start, found.size if length is None else length, customer_key)
+        if length is None:
+            length = found.size
+        body = await self.open(found, start, length, customer_key)
         if isinstance(body, bytes):
             yield body
             return

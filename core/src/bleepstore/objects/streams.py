@@ -1,8 +1,13 @@
-"""Reads the bytes of an object from its segments, which are blobs or rows of the metadata database.
+"""Reads the bytes of an object, and decrypts them if it is given a key.
 
-While a stream is open, no blob is removed. A body that fits in one piece is read before the server sends the
-status line, so that the client gets an error for damaged data and not a broken connection.
+An object consists of *segments*. Each is a range of a blob, which is in the storage backend or *inline*: in
+the metadata database.
 """
+
+# After the status line is sent, an error can only break the connection. So the first blob is opened before,
+# and a short body is read completely. The client then gets a proper error for missing or damaged data.
+#
+# While a stream is open, its blobs are not removed, even if the object is deleted. Always close it.
 
 from __future__ import annotations
 
@@ -24,18 +29,24 @@ AT_ONCE = 256 * 1024
 async def open_object(
     metadata: MetadataEngine,
     storage: StorageBackend,
-    found: ObjectRecord,
+    record: ObjectRecord,
     start: int,
     length: int,
     key: ObjectKey | None = None,
 ) -> bytes | BodyStream:
-    """See :meth:`~bleepstore.objects.store.ObjectStore.open`. ``key`` decrypts an encrypted object."""
+    """Return ``length`` bytes from ``start``, as ``bytes`` or as an open stream. Raises StorageFault."""
     if length == 0:
         return b""
-    if found.inline and found.data is not None:
-        data = found.data if key is None else key.cipher(found.blob or "").decrypt_all(found.data)
-        return data if length == found.size else data[start : start + length]
-    segments = await segments_of(metadata, found, start, length)
+
+    if record.inline and record.data is not None:  # the bytes were loaded with the row
+        data = record.data
+        if key is not None:
+            data = key.cipher(record.blob or "").decrypt_all(data)
+        if length == record.size:
+            return data
+        return data[start : start + length]
+
+    segments = await segments_of(metadata, record, start, length)
     return await open_segments(metadata, storage, segments, key)
 
 
@@ -43,7 +54,8 @@ async def open_segments(
     metadata: MetadataEngine, storage: StorageBackend, segments: Sequence[Segment], key: ObjectKey | None
 ) -> bytes | BodyStream:
     if len(segments) == 1 and segments[0].inline:
-        return await _inline(metadata, segments[0], key)
+        return await _read_inline(metadata, segments[0], key)
+
     stream = SegmentStream(metadata, storage, segments, key)
     try:
         await stream.open()
@@ -60,34 +72,36 @@ async def open_segments(
 def clipped(segments: Sequence[Segment], start: int, length: int) -> list[Segment]:
     """The segments that cover exactly ``length`` bytes from ``start``."""
     covering = []
-    end = start + length
+    end = start + length  # both are relative to the start of the current segment
     for segment in segments:
         first = max(start, 0)
         last = min(end, segment.length)
         if first < last:
             covering.append(replace(segment, offset=segment.offset + first, length=last - first))
-        start, end = start - segment.length, end - segment.length
+        start -= segment.length
+        end -= segment.length
     return covering
 
 
 async def segments_of(
-    metadata: MetadataEngine, found: ObjectRecord, start: int, length: int
+    metadata: MetadataEngine, record: ObjectRecord, start: int, length: int
 ) -> Sequence[Segment]:
-    if found.segments is not None and found.blob is None:
-        segments = await metadata.segments(found.segments, start=start, length=length)
+    if record.segments is not None and record.blob is None:  # it has a list of segments, not one blob
+        segments = await metadata.segments(record.segments, start=start, length=length)
         if sum(segment.length for segment in segments) != length:
-            raise BlobMissing(found.key)  # the object was replaced, and its segments were deleted
+            raise BlobMissing(record.key)  # the object was replaced, and its segments were deleted
         return segments
-    if found.blob is None or length == 0:
+
+    if record.blob is None or length == 0:
         return ()
     return (
         Segment(
-            blob=found.blob,
-            blob_size=stored_size(found.size, found.properties.attributes.encryption),
+            blob=record.blob,
+            blob_size=stored_size(record.size, record.properties.attributes.encryption),
             offset=start,
             length=length,
-            inline=found.inline,
-            token=found.token,
+            inline=record.inline,
+            token=record.token,
         ),
     )
 
@@ -107,8 +121,9 @@ class SegmentStream:
         self._segments = segments
         self._key = key
         self._reader: BlobReader | None = None
-        self._held = ExitStack()
-        self._held.enter_context(metadata.reading())
+        # Later segments are opened much later. Until `aclose`, this defers the removal of deleted blobs.
+        self._keeping_blobs = ExitStack()
+        self._keeping_blobs.enter_context(metadata.reading())
 
     async def open(self) -> None:
         """Open the first segment, to find out before the status line whether it exists."""
@@ -125,24 +140,29 @@ class SegmentStream:
     async def __aiter__(self) -> AsyncIterator[bytes]:
         for segment in self._segments:
             if segment.inline:
-                yield await _inline(self._metadata, segment, self._key)
+                yield await _read_inline(self._metadata, segment, self._key)
                 continue
-            reader = self._reader or await self._open(segment)
-            self._reader = reader
+
+            reader = self._reader  # `open` has opened the first segment
+            if reader is None:
+                reader = await self._open(segment)
+                self._reader = reader  # `aclose` closes it if the iteration ends early
             async for piece in reader:
                 yield piece
             self._reader = None
             await reader.close()
 
     async def aclose(self) -> None:
-        """Idempotent."""
-        reader, self._reader = self._reader, None
-        self._held.close()
+        """Close the stream. Idempotent."""
+        reader = self._reader
+        self._reader = None
+        # Before the await: if that fails or is cancelled, deleted blobs must not be kept forever.
+        self._keeping_blobs.close()
         if reader is not None:
             await reader.close()
 
 
-async def _inline(metadata: MetadataEngine, segment: Segment, key: ObjectKey | None) -> bytes:
+async def _read_inline(metadata: MetadataEngine, segment: Segment, key: ObjectKey | None) -> bytes:
     data = await metadata.inline_data(segment.blob)
     if data is None:
         raise BlobMissing(segment.blob)

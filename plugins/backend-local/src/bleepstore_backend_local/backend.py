@@ -1,23 +1,32 @@
-"""Blobs on the local disk.
+"""The storage backend that keeps blobs as files on local disks.
 
-::
-
-    root_dir/
-      store-id          the id of the store that this root belongs to, and the format's version
-      disks.json        the list of disks, if the store has had several (see ``disks``)
-      disk-id-stamp     a number that shows an older image of the disk (see ``rollback``)
-      scrubbed          an empty file, whose time is the end of the last complete scrub
-      backed-up         an empty file, whose time is the start of the last complete backup
-      lock              locked by all processes of the server that uses the folder
-      journal/          names of blobs that are being written, one file for each process (see ``journal``)
-      tmp/              blobs that are being written
-      blobs/00..ff/     blobs, by the last two hex digits of their names (see ``format``)
-      quarantine/       damaged blobs that ``scrub`` moved there
-      trash/            files that ``scrub`` moved there because no object uses them
-
-Names of blobs increase with time and end in random digits, so that the blobs are spread evenly over the
-folders. File names never contain text from a client.
+A *blob* holds bytes of objects under a generated name, and never changes. The core knows which objects use
+it, and decides when it is deleted. ``root_dir`` is the first disk, and a store may list *further* disks.
+Each process notes the blobs that it is writing in its *journal*. A *scrub* reads and checks all blobs.
 """
+
+#   root_dir/
+#     store-id          the id of the store that this root belongs to, and the format's version
+#     disks.json        the list of disks, if the store has had several (see `disks`)
+#     disk-id-stamp     a number that reveals an older image of the disk (see `rollbacks`)
+#     scrubbed          an empty file, whose time is the end of the last complete scrub
+#     backed-up         an empty file, whose time is the start of the last complete backup
+#     lock              locked by all processes of the server that uses the folder
+#     journal/          one journal for each process (see `journal`)
+#     tmp/              blobs that are being written
+#     blobs/00..ff/     blobs, by the last two hex digits of their names (see `format`)
+#     quarantine/       damaged blobs that a scrub moved there
+#     trash/            files that a scrub moved there because no object uses them
+#
+# Names of blobs increase with time and end in random digits, so that the blobs are spread evenly over the
+# folders. File names never contain text from a client.
+#
+# The start is refused if another server has locked the folder, if the folder belongs to another store, or if
+# tmp/ and blobs/ are on different mounts. Three methods remove files of blobs: `delete`, `abandoned` (the
+# unfinished files of dead processes), and `verify` (a second intact copy on another disk).
+#
+# Another process can add a disk at any time. `_disk_set` is only the last known state, so the methods call
+# `disk_set()` before they conclude that root_dir is the only disk.
 
 from __future__ import annotations
 
@@ -105,12 +114,13 @@ class LocalBackend(BlobFolder, StorageBackend):
         labels: bool = True,
         disk_timeout: float = DISK_TIMEOUT,
     ) -> None:
-        """``durable``: sync published blobs. ``token``: processes with the same token share the folder."""
+        """Create a backend. Only processes with the same ``token`` can share the folder."""
         super().__init__(root, durable=durable, disk_timeout=disk_timeout)
         self.keeps_labels = labels and system.HAS_EXTENDED_ATTRIBUTES
         self._token = token or os.environ.get(TOKEN) or secrets.token_hex(16)
         self._lock: contextlib.ExitStack | None = None
         self._threads_until = 0.0
+        """Until this monotonic time, no file is opened on the event loop."""
         self._blocks_read = 0
         self._store_id = ""
         self._disk_set: DiskSet | None = None
@@ -126,12 +136,15 @@ class LocalBackend(BlobFolder, StorageBackend):
     def _start(self, store_id: str, fresh: bool) -> None:
         with self._closed_on_failure():
             make_folder(self._root, durable=self.durable)
+            # Lock first. Otherwise two servers could each write their store id to a new folder.
             self._lock = lock_root(self._root, self._token)
             identify_root(self._root, store_id, fresh=fresh, durable=self.durable)
+
             for folder in ("journal", "tmp", "blobs"):
                 (self._root / folder).mkdir(mode=0o700, exist_ok=True)
             if self.takes_uploads:
                 check_one_mount(self._root)
+
             # A durable store creates all folders now, so that their names are synced only once. Otherwise
             # each folder is created with its first blob: test servers need few, and creating all of them
             # would take a tenth of the time of such a server.
@@ -141,7 +154,9 @@ class LocalBackend(BlobFolder, StorageBackend):
                     (self._root / "blobs" / f"{number:02x}").mkdir(mode=0o700, exist_ok=True)
                 sync_folder(self._root / "blobs")
                 sync_folder(self._root)
+
             self._open_journal(store_id)
+
         if self._disk_set is not None:
             from bleepstore_backend_local.disks.moved_root import update_marks_in_background
 
@@ -160,10 +175,13 @@ class LocalBackend(BlobFolder, StorageBackend):
         self._store_id = store_id
         name = f"{os.getpid()}-{secrets.token_hex(4)}"
         self.journal = Journal(self._root / "journal", name, writable=writable)
-        self.disk_set()
+        self.disk_set()  # loads the list of disks
+
         if self.database is not None:
+            # A clean stop leaves this file. If it stayed, a later crash would look like a clean stop.
+            stopped = self.database.parent / STOPPED
             with contextlib.suppress(OSError):
-                self.last_stop = (stopped := self.database.parent / STOPPED).read_bytes()
+                self.last_stop = stopped.read_bytes()
                 stopped.unlink()
 
     def disk_set(self) -> DiskSet | None:
@@ -184,7 +202,9 @@ class LocalBackend(BlobFolder, StorageBackend):
 
         Raises StorageFault if there is only one disk. See :meth:`DiskSet.visit`.
         """
-        return await self._each(lambda disk: (disk.change if changes else disk.call)(work, disk))
+        if changes:
+            return await self._each(lambda disk: disk.change(work, disk))
+        return await self._each(lambda disk: disk.call(work, disk))
 
     async def _each(self, step: Callable[[BlobFolder], Awaitable[T]]) -> tuple[list[T], list[StorageFault]]:
         results: list[T] = []
@@ -193,13 +213,15 @@ class LocalBackend(BlobFolder, StorageBackend):
                 results.append(await step(self))
             if self.disk_set() is None:
                 return results, []
+            # A disk was added, and files may have moved there. So all disks are visited, root_dir again.
+
         assert self._disk_set is not None
-        more, failures = await self._disk_set.each(step)
-        return results + more, failures
+        further_results, failures = await self._disk_set.each(step)
+        return results + further_results, failures
 
     @contextlib.contextmanager
     def _closed_on_failure(self) -> Iterator[None]:
-        """Raises BackendFailed for OSError."""
+        """Close the backend if the block fails, and turn an OSError into BackendFailed."""
         try:
             yield
         except OSError as error:
@@ -218,7 +240,9 @@ class LocalBackend(BlobFolder, StorageBackend):
             self._disk_set.close()
         self._end_writes()
         self.remover.close()
-        if hasattr(self, "journal"):
+
+        # Only after the writes: once the journal is closed, others regard their files as abandoned.
+        if hasattr(self, "journal"):  # a failed start may not have opened it
             self.journal.close()
         if self._lock is not None:
             self._lock.close()
@@ -226,11 +250,17 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write. The file is created with the first piece."""
+        # A label records bucket and key with the file, in case the database is lost.
         label = target.label if target and self.keeps_labels else None
-        if (disks := self._disk_set) is not None:
-            disks.refresh_if_replaced()
-        elif (disks := self.disk_set()) is None:
+
+        disks = self._disk_set
+        if disks is None:
+            disks = self.disk_set()
+        else:
+            disks.refresh_if_replaced()  # cheaper than `disk_set`, which reads the list
+        if disks is None:
             return LocalStaged(self, name, label, size)
+
         from bleepstore_backend_local.disks.writing import stage
 
         return await stage(disks, name, size, label)
@@ -242,7 +272,10 @@ class LocalBackend(BlobFolder, StorageBackend):
         if not is_blob_name(name):
             return None
         labels, _ = await self.visit(lambda disk: read_label(disk.path(name), name))
-        return next(filter(None, labels), None)
+        for label in labels:
+            if label:
+                return label
+        return None
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
@@ -253,7 +286,7 @@ class LocalBackend(BlobFolder, StorageBackend):
             raise
 
     async def check(self) -> None:
-        """Raises DiskUnavailable if the store's ``root_dir`` has vanished since the start."""
+        """Check that ``root_dir`` has not vanished since the start. Raises DiskUnavailable."""
         if self.takes_uploads and not os.access(f"{self.root}/{STORE_ID}", os.F_OK):
             raise DiskUnavailable(f"{self.root}: has no file {STORE_ID}, so its disk seems not to be mounted")
 
@@ -266,25 +299,33 @@ class LocalBackend(BlobFolder, StorageBackend):
                 # A thread would find the same. In a cluster, this happens for each file of another node.
                 raise BlobMissing(blob.name) from error
             return await self._open_anywhere(blob, start, length, skip_first=True)
+
         if reader is None:
             return await self._open_anywhere(blob, start, length)
-        return reader if self._disk_set is None else self._disk_set.resuming(reader, blob, start, length)
+        if self._disk_set is None:
+            return reader
+        # After a fault, a resuming reader continues with another copy of the file.
+        return self._disk_set.resuming(reader, blob, start, length)
 
     async def _open_anywhere(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False, skip_first: bool = False
     ) -> BlobReader:
-        if (disks := self._disk_set) is None:
+        """Open a blob in a thread, on any disk. ``skip_first``: ``root_dir`` is known to lack it."""
+        disks = self._disk_set
+        if disks is None:
             try:
                 return await self.open_file(blob, start, length, from_disk=from_disk)
             except StorageFault:
-                if (disks := self.disk_set()) is None:
+                disks = self.disk_set()
+                if disks is None:
                     raise
                 skip_first = False
+
         reader = await disks.open(blob, start, length, from_disk=from_disk, skip_first=skip_first)
         return disks.resuming(reader, blob, start, length, from_disk=from_disk)
 
     def _open_cached(self, path: str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
-        """Raises FileNotFoundError."""
+        """Open a blob on the event loop, or return ``None`` if a thread must. Raises FileNotFoundError."""
         began = time.monotonic()
         if began < self._threads_until:
             return None
@@ -298,15 +339,17 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _has_read_disk(self) -> bool:
         """Whether this thread has read from a disk since the last call. Otherwise the processor was busy."""
-        if (blocks := system.blocks_read()) is None:
-            return True
-        before, self._blocks_read = self._blocks_read, blocks
-        return self._blocks_read > before
+        blocks = system.blocks_read()
+        if blocks is None:
+            return True  # this system does not count them
+        blocks_before = self._blocks_read
+        self._blocks_read = blocks
+        return blocks > blocks_before
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
         """Remove a blob from all disks. The space of a large one is free a moment later.
 
-        If a disk is missing, the others lose the blob, and this raises DiskUnavailable.
+        If a disk is missing, this removes the blob from the others, and then raises DiskUnavailable.
         """
         if not is_blob_name(name):
             return  # no file has it, and an error would keep its record of garbage forever
@@ -317,55 +360,61 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def disks(self) -> Sequence[DiskStatus]:
         """The state of each disk, if the store has several."""
         disks = self.disk_set()
-        return () if disks is None or len(disks.listed) == 1 else await disks.statuses()
+        if disks is None or len(disks.listed) == 1:
+            return ()
+        return await disks.statuses()
 
     def leave_free(self, file_system: int, size: int) -> None:
-        """New files take these bytes only if no other disk has free space."""
+        """Keep ``size`` bytes of a file system free, as long as new files fit on another disk."""
         if self._disk_set is not None:
             self._disk_set.left_free[file_system] = size
 
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether labels and direct writes work, and the times of the last scrub and backup."""
+        measures = list(await self._space())
+
         text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."
-        found = [*await self._space(), Measure(name="labels", value=self._can_label(), help=text)]
+        measures.append(Measure(name="labels", value=int(self._can_label()), help=text))
         text = "1 if large uploads are written past the page cache, otherwise 0."
-        found.append(Measure(name="direct_writes", value=self._can_write_directly(), help=text))
-        for file, (name, text) in TIMES.items():
+        measures.append(Measure(name="direct_writes", value=int(self._can_write_directly()), help=text))
+
+        for file, (name, description) in TIMES.items():
             with contextlib.suppress(FileNotFoundError):
-                at = (self._root / file).stat().st_mtime
-                text = f"{text}, in seconds since 1970."
-                found.append(Measure(name=f"{name}_timestamp_seconds", value=at, help=text))
-        return found
+                modified = (self._root / file).stat().st_mtime
+                text = f"{description}, in seconds since 1970."
+                measures.append(Measure(name=f"{name}_timestamp_seconds", value=modified, help=text))
+        return measures
 
     async def _space(self) -> Sequence[Measure]:
-        if not (disks := await self.disks()):
+        disks = await self.disks()
+        if not disks:
             return disk_measures(self._root)
+
         from bleepstore_backend_local.disks.total_space import space_measures
 
         return space_measures(disks)
 
-    def _can_label(self) -> int:
-        """Try it with the lock file: the process that answers may not have written a blob yet."""
+    def _can_label(self) -> bool:
         from bleepstore_backend_local.blobs.label_attribute import write_label
 
         if not self.keeps_labels or self._lock is None:
-            return 0
+            return False
+        # Try it with the lock file, because this process may not have written a blob yet.
         try:
             with open_lock(self._root / LOCK) as file:
                 write_label(file.fileno(), LOCK, b"test")
         except OSError:
-            return 0
-        return 1
+            return False
+        return True
 
-    def _can_write_directly(self) -> int:
-        """Try it with the lock file, unless the file system has refused a write of this process."""
+    def _can_write_directly(self) -> bool:
         if not self.direct_size or self._refused_direct_writes or self._prefers_page_cache:
-            return 0
+            return False
         try:
             with open_lock(self._root / LOCK) as file:
-                return int(bypass_cache(file.fileno()))
+                return bypass_cache(file.fileno())
         except OSError:
-            return 0
+            return False
 
     async def scrubbed(self) -> None:
         """Store the time of the scrub, which has read the whole store."""
@@ -373,9 +422,10 @@ class LocalBackend(BlobFolder, StorageBackend):
             (self._root / SCRUBBED).touch(mode=0o600)
 
     async def abandoned(self) -> Iterable[str]:
-        """Names in the journals of dead processes. Their unfinished files are removed."""
-        # In a cluster, an object may use such a blob, because other nodes have it completely. It must be
-        # missing here, so that this node copies it.
+        """Remove the unfinished files of dead processes, and return the names in their journals."""
+        # The core deletes the returned blobs that no row uses, and then calls `resolve`. An unfinished file
+        # cannot wait for that: in a cluster, a row may use its blob because other nodes have all of it. The
+        # blob must be missing here, so that this node copies it.
         await self.visit(BlobFolder.remove_unfinished, changes=True)
         with faults(self.root):
             return await self.call(self.journal.dead)
@@ -388,18 +438,21 @@ class LocalBackend(BlobFolder, StorageBackend):
     # --- scrub ------------------------------------------------------------------------------------------
 
     async def verify(self, blob: Blob) -> None:
-        """Read a whole blob from the disk, not from the cache, and check it."""
-        if (disks := self.disk_set()) is not None:
+        """Check a whole blob on the disk, not in the cache. Of several intact copies, only one is kept."""
+        disks = self.disk_set()
+        if disks is not None:
             from bleepstore_backend_local.disks import scrubbing
             from bleepstore_backend_local.disks.moving.surplus import remove_surplus
 
-            if len(intact := await scrubbing.verify(disks, blob)) > 1:
+            intact = await scrubbing.verify(disks, blob)
+            if len(intact) > 1:
                 await remove_surplus(disks, blob.name, intact)
             return
+
         reader = await self._open_anywhere(blob, 0, None, from_disk=True)
         try:
             async for _ in reader:
-                pass
+                pass  # the reader checks each block
         finally:
             await reader.close()
 
@@ -410,6 +463,7 @@ class LocalBackend(BlobFolder, StorageBackend):
                 listed = await self.call(inventory.names, self._root, endings, sparse=self.sparse)
             if self.disk_set() is None:
                 return listed
+
         from bleepstore_backend_local.disks import scrubbing
 
         assert self._disk_set is not None
@@ -422,7 +476,8 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def set_aside(self, name: str, where: Aside) -> str | None:
         """Move a file to ``quarantine/`` or ``trash/`` of its disk."""
-        if (disks := self.disk_set()) is not None:
+        disks = self.disk_set()
+        if disks is not None:
             from bleepstore_backend_local.disks import scrubbing
 
             return await scrubbing.set_aside(disks, name, where)

@@ -1,11 +1,34 @@
-"""The gateway of one process: all writes and deletes of objects in the cloud, and updates of stale metadata.
+"""Writes and deletes objects in the cloud, and keeps their rows in the local metadata consistent with it.
 
-After Reserve, a write continues even if its client disconnects. Writes of the same key wait for each other:
-within a process by a lock, and between processes by the intent. So the last write wins as on S3, and a client
-gets an error for a conflict only if it sent a condition.
-
-Reads do not wait for an intent. If its write has reached the cloud, they complete it.
+No transaction covers both places. So a write first records an *intent* in the metadata, which says what it
+is about to do. A key has at most one intent. After a crash, the intent shows which object must be checked.
 """
+
+# Terms:
+#
+# - The *cloud*, or *upstream*, stores the bytes. It can also be a served folder.
+# - A *token* identifies a state of an object in the cloud, and `seq` a state of its row.
+# - *Staged* data is received, but not visible under its key until it is *published*. Its *fingerprint* is a
+#   digest, by which the write can be recognized in the cloud.
+# - A *reservation* is the id of an intent. To *release* an intent is to end it and leave the row as it is.
+#   To *resolve* it is to ask the cloud whether its write arrived, and to record or release it accordingly.
+# - To *adopt* an object is to update its row after another program changed it in the cloud.
+#
+# A write or delete has three steps, and is acknowledged after the last:
+#
+# 1. Reserve: check the client's preconditions, record the intent, and get the token of the row.
+# 2. Publish or delete in the cloud, on condition that the object still has this token.
+#    - It has another token: adopt the object and begin again, up to MAX_ATTEMPTS times.
+#    - The cloud refuses: discard the staged data, release the intent, and fail.
+#    - No clear answer: discard the staged data and resolve the intent. If that fails too, the client gets
+#      the error, the intent stays, and a background task keeps asking.
+# 3. Commit the row, which ends the intent. Published data is kept even if this fails.
+#
+# These steps continue even if the client disconnects. Writes of the same key wait for each other: within a
+# process by a lock, and between processes by the intent. So the last write wins as on S3, and a client gets
+# an error for a conflict only if it sent a condition, or if the wait times out.
+#
+# Reads do not wait until the writer ends its intent. If the write has reached the cloud, they record it.
 
 from __future__ import annotations
 
@@ -79,8 +102,12 @@ GRACE = 30.0
 """How many seconds writes in progress have when the server stops."""
 OUTCOME_TIMEOUT = 3.0
 """How many seconds a client whose write failed waits until its data is removed and the result is known."""
-MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = FIRST_POLL_INTERVAL, LONGEST_POLL_INTERVAL = 0.5, 30.0  # old names
-"""Seconds between two attempts to find out the result of a write."""
+MIN_POLL_INTERVAL = 0.5
+"""Seconds before the first background attempt to find out the result of a write."""
+MAX_POLL_INTERVAL = 30.0
+"""The longest pause between two such attempts."""
+FIRST_POLL_INTERVAL = MIN_POLL_INTERVAL  # its old name
+LONGEST_POLL_INTERVAL = MAX_POLL_INTERVAL  # its old name
 HEAD_START = 1000
 """For this many milliseconds, a read leaves an intent to its writer, which usually is about to commit."""
 MAX_RESERVE_TIME = 45_000
@@ -88,6 +115,7 @@ MAX_RESERVE_TIME = 45_000
 REFUSALS = (AccessRefused, NotMounted, OutOfSpace, Unsupported, UploadConflict)
 """After one of these errors, the cloud is certainly unchanged."""
 FAULTS = (StorageFault, Refused, MetadataBusy, MetadataFull, MetadataUnavailable)
+"""These errors can leave an intent unresolved. It is then checked again later."""
 
 log = logging.getLogger("bleepstore.objects")
 
@@ -129,6 +157,7 @@ class Gateway:
         self._deletes = Slots(DELETES, spare=1)
         self._tasks: set[asyncio.Task[Any]] = set()
         self._unknown_results: set[tuple[int, str]] = set()
+        """Bucket id and key of each write whose result ``_checker`` must still find out."""
         self._checker: asyncio.Task[None] | None = None
 
     async def stop(self) -> None:
@@ -140,6 +169,7 @@ class Gateway:
             async with asyncio.timeout(GRACE):
                 while self._tasks:
                     await asyncio.wait(self._tasks)
+
         if self._tasks:
             log.warning(
                 "interrupting %d writes to %s: the next start finds out which of them succeeded",
@@ -149,6 +179,8 @@ class Gateway:
             for task in self._tasks:
                 task.cancel()
             await asyncio.wait(self._tasks)
+
+        # The checker stops last, because a write that fails would start it again.
         if self._checker is not None:
             self._checker.cancel()
             await asyncio.wait((self._checker,))
@@ -176,7 +208,7 @@ class Gateway:
         fingerprint: str,
         command: CommitObject | CompleteUpload,
     ) -> Committed:
-        """Publish sealed data and commit it. A write that fails leaves no data behind.
+        """Publish staged data and commit its row. If the write fails, unpublished data is discarded.
 
         Raises Refused, StorageFault and the errors of the metadata engine.
         """
@@ -200,10 +232,11 @@ class Gateway:
             raise
 
     async def _publish(self, write: _Write) -> Committed | None:
-        """Attempt a write once. ``None``: another program changed the object, and its row is now updated."""
+        """Attempt a write once. Returns ``None`` if another program changed the object: try again then."""
         command = write.command
         staged = write.staged
         with self.acting() as reservation:
+            # The intent comes first. Otherwise a crash could leave new bytes under the old row and its ACL.
             expected = await self._reserve(reservation, write.fingerprint, command)
             try:
                 blob = await staged.publish(expect=expected.token)
@@ -216,6 +249,7 @@ class Gateway:
                 await self._release(command, reservation)
                 raise
             except StorageFault:
+                # The write may have arrived although its reply did not.
                 write.ended = True
                 outcome = await self._outcome(write.bucket, command, reservation, expected, staged)
                 if isinstance(outcome, Committed):
@@ -224,6 +258,7 @@ class Gateway:
             else:
                 write.ended = True
                 await staged.settle()
+
                 content = Content(size=blob.size, blob=blob.name, token=blob.token)
                 if self.storage.repeats_tokens:
                     # Reads compare the date of the row with that in the cloud, which must not be later.
@@ -232,6 +267,8 @@ class Gateway:
                     command = as_reported(command, staged.reported_encryption)
                 command = replace(command, content=content, reservation=reservation)
                 return await self._commit(write, command, expected)
+
+        # Only a TokenMismatch leads here. The next attempt checks its preconditions against the new row.
         await self._adopt(write.bucket, command.key, expected)
         return None
 
@@ -244,18 +281,24 @@ class Gateway:
         except Refused as refused:
             if refused.reason is not Reason.RESERVATION_LOST:
                 raise
+
+            # The intent has ended: a read has recorded this write, or the writer was taken for dead.
             if await is_unrecorded(self.engines, write.bucket, command, expected):
                 await self._record_late_write(write, command, expected)
                 raise  # other writes may have ignored this one, so its preconditions may not have held
             if isinstance(command, CompleteUpload):
                 raise  # if a read had completed the upload, the command would have returned its result
+
         result = await recorded_result(self.engines, write.bucket, command, expected)
-        return result if isinstance(result, Committed) else replaced_result(command)
+        if isinstance(result, Committed):
+            return result
+        return replaced_result(command)  # the write succeeded, and the object has changed again since
 
     async def _record_late_write(
         self, write: _Write, command: CommitObject | CompleteUpload, expected: Reserved
     ) -> None:
-        """Give the bytes of a write their own ACL, although its intent was released before they arrived."""
+        """Record a write whose intent was released before its bytes arrived."""
+        # Otherwise these bytes would be served with the ACL of the object that they replaced.
         log.warning("a write of %s reached %s after it was given up", command.key, self.engines.upstream)
         command = replace(command, condition=Condition(), reservation=None)
         with self.acting() as reservation:
@@ -270,8 +313,9 @@ class Gateway:
     async def delete(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
         """Delete an object in the cloud and then its row. Raises the errors of :meth:`write`."""
         async with self._deletes, self.keys.hold((bucket.id, command.key)):
-            if command.match:  # it may compare the date of the row
+            if command.match:  # this precondition may compare the date of the row, which must be current
                 await self._update_if_rewritten(bucket, command.key)
+
             for _ in range(MAX_ATTEMPTS):
                 with self.acting() as reservation:
                     try:
@@ -281,7 +325,8 @@ class Gateway:
                             raise
                         continue
                     if expected.blob is None:
-                        return Deleted(was_there=False)
+                        return Deleted(was_there=False)  # without a row, nothing is deleted in the cloud
+
                     try:
                         await self.storage.delete(expected.blob, token=expected.token)
                     except TokenMismatch:
@@ -290,6 +335,7 @@ class Gateway:
                         await self._release(command, reservation)
                         raise
                     except StorageFault:
+                        # The delete may have arrived although its reply did not.
                         outcome = await self._outcome(bucket, command, reservation, expected)
                         if isinstance(outcome, Deleted):
                             return outcome
@@ -297,6 +343,8 @@ class Gateway:
                     else:
                         command = replace(command, reservation=reservation)
                         return await self._commit_delete(bucket, command, expected)
+
+                # Only a TokenMismatch leads here.
                 await self._adopt(bucket, command.key, expected)
         raise self._keeps_changing(command.key)
 
@@ -322,7 +370,7 @@ class Gateway:
 
     @contextlib.contextmanager
     def acting(self) -> Iterator[str]:
-        """Yield the name for an intent that this process does not resolve during the block."""
+        """Yield a new reservation. During the block, this process regards its write as in progress."""
         reservation = self.engines.new_id()
         self.engines.active.add(reservation)
         try:
@@ -349,14 +397,16 @@ class Gateway:
         Raises Refused, Unavailable.
         """
         holder = self.engines.metadata.holder
-        async for last in attempts():
+        async for is_last_attempt in attempts():
             try:
                 return await self.engines.apply(
                     kind, reservation=reservation, holder=holder, fingerprint=fingerprint, command=command
                 )
             except Refused as refused:
-                if refused.reason is not Reason.HELD or last:
+                if refused.reason is not Reason.HELD or is_last_attempt:
                     raise
+
+            # Another intent holds a key. Its writer may have died, and would then never end it.
             for key in keys:
                 await self.settle(command.bucket, key)
         raise AssertionError("unreachable")
@@ -373,10 +423,12 @@ class Gateway:
         intent = await self.engines.metadata.intent(row.bucket, row.key)
         if intent is None or intent.seq != row.seq:
             return intent
+
         # The clock of another node may be ahead.
         is_new = abs(self.engines.clock() - intent.at) < HEAD_START
         if is_new and not is_last_attempt:
             return intent
+
         blob = blob_of(row)
         upstream = await self.storage.stat(blob.name)
         if upstream is not None and self.storage.is_at(blob, upstream):
@@ -387,7 +439,7 @@ class Gateway:
         return await self.settle(row.bucket, row.key)
 
     async def _release(self, command: CommitObject | CompleteUpload | DeleteObject, reservation: str) -> bool:
-        """Returns whether the intent still existed."""
+        """Release an intent, and return whether it still existed."""
         existed: bool = await self.engines.apply(
             Release, bucket=command.bucket, key=command.key, reservation=reservation
         )
@@ -396,12 +448,13 @@ class Gateway:
     async def _release_for_retry(
         self, command: CommitObject | CompleteUpload | DeleteObject, reservation: str
     ) -> None:
-        """Release the intent of a write that the cloud refused. Raises Unavailable if it has ended."""
+        """Release the intent after a TokenMismatch. Raises Unavailable if the intent has already ended."""
         if not await self._release(command, reservation):
             # The cloud may have refused only the SDK's second attempt, and a read has recorded the first.
             raise Unavailable(f"{command.key}: the result of this write is unknown")
 
     async def _record(self, command: CommitObject | CompleteUpload | DeleteObject) -> Any:
+        """Commit the row for a change of the cloud. After a fault, the intent is resolved later."""
         try:
             return await self.engines.record(command)
         except FAULTS:
@@ -422,6 +475,7 @@ class Gateway:
                 if staged is not None:
                     # Discard unpublished data first, so that the object cannot change after the check below.
                     await staged.discard()
+
                 intent = await self.engines.metadata.intent(command.bucket, command.key)
                 if intent is not None and intent.reservation == reservation:
                     try:
@@ -429,6 +483,8 @@ class Gateway:
                     except Refused as refused:
                         if refused.reason is not Reason.RESERVATION_LOST:
                             raise
+
+                # A read or another process has ended the intent, so the row shows the result.
                 return await recorded_result(self.engines, bucket, command, expected)
         except (*FAULTS, TimeoutError) as fault:
             log.warning(
@@ -450,15 +506,15 @@ class Gateway:
         backoff = Backoff(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
         while self._unknown_results:
             await asyncio.sleep(backoff.next_delay())
-            for place in list(self._unknown_results):
+            for bucket, key in list(self._unknown_results):
                 try:
-                    await self.settle(*place)
+                    await self.settle(bucket, key)
                 except FAULTS as fault:
-                    log.info("still cannot tell whether a write of %s succeeded: %s", place[1], fault)
+                    log.info("still cannot tell whether a write of %s succeeded: %s", key, fault)
                 else:
-                    self._unknown_results.discard(place)
+                    self._unknown_results.discard((bucket, key))
 
-    # --- what others changed ----------------------------------------------------------------------------
+    # --- changes by other programs ----------------------------------------------------------------------
 
     async def _adopt(self, bucket: BucketRecord, key: str, expected: Reserved) -> None:
         name = expected.blob or self.storage.name_of(bucket.name, key)
@@ -468,43 +524,44 @@ class Gateway:
         """Return whether a precondition failed because the row was stale. The row is then updated."""
         if refused.reason not in (Reason.IF_MATCH, Reason.IF_NONE_MATCH):
             return False
-        _, found = await self.engines.metadata.object(bucket.name, key)
-        if found is None or found.bucket != bucket.id:
+        row = await current_row(self.engines, bucket, key)
+        if row is None:
             return False
-        now = await self.renew(bucket, found)
-        return now is None or now.seq != found.seq
+        renewed = await self.renew(bucket, row)
+        return renewed is None or renewed.seq != row.seq
 
     async def _update_if_rewritten(self, bucket: BucketRecord, key: str) -> None:
         """Update the row if another program wrote the same bytes again. Raises as :meth:`renew`."""
         if not self.storage.repeats_tokens:
             return  # the object has a new token, so the cloud refuses the delete
-        _, row = await self.engines.metadata.object(bucket.name, key)
-        if row is not None and row.bucket == bucket.id:
+        row = await current_row(self.engines, bucket, key)
+        if row is not None:
             await self.renew(bucket, row)
 
     @uninterrupted
-    async def renew(self, bucket: BucketRecord, found: ObjectRecord) -> ObjectRecord | None:
-        """Update a row after the cloud was found in another state, and return the new record.
+    async def renew(self, bucket: BucketRecord, stale: ObjectRecord) -> ObjectRecord | None:
+        """Update a row that may not match the cloud. Returns the new record, or ``None`` if it was deleted.
 
-        ``None``: the object was deleted. Raises StorageFault and the errors of the metadata engine.
+        Raises StorageFault and the errors of the metadata engine.
         """
-        metadata = self.engines.metadata
-        key = found.key
+        key = stale.key
+        # This is not the lock of the writes, which call this method while they hold theirs.
         async with self.keys.hold(("renew", bucket.id, key)):
-            async for last in attempts():
+            async for is_last_attempt in attempts():
                 # Read the intent before the row: a write that ends in between has changed the row.
-                intent = await self._settle_for_read(found, is_last_attempt=last)
-                _, now = await metadata.object(bucket.name, key)
-                if now is None or now.bucket != bucket.id:
+                intent = await self._settle_for_read(stale, is_last_attempt=is_last_attempt)
+                row = await current_row(self.engines, bucket, key)
+                if row is None:
                     return None
-                if (now.seq, now.token) != (found.seq, found.token):
-                    return now
-                if intent is None:
-                    name = now.blob or self.storage.name_of(bucket.name, key)
-                    upstream = await self.storage.stat(name)
-                    if upstream is not None and self.storage.is_at(blob_of(now), upstream):
-                        return now
-                    await adopt(self.engines, name, bucket=bucket.id, key=key, seq=now.seq)
-                elif last:
-                    break
+                if (row.seq, row.token) != (stale.seq, stale.token):
+                    return row
+                if intent is not None:
+                    continue  # a write is in progress, and its bytes must not be adopted with the old ACL
+
+                name = row.blob or self.storage.name_of(bucket.name, key)
+                upstream = await self.storage.stat(name)
+                if upstream is not None and self.storage.is_at(blob_of(row), upstream):
+                    return row  # it matches the cloud after all
+                # The next attempt reads the adopted row.
+                await adopt(self.engines, name, bucket=bucket.id, key=key, seq=row.seq)
         raise Unavailable(f"{key}: another write of this object is in progress")

@@ -1,4 +1,15 @@
-"""The paths of blobs, and the threads that hash and write them."""
+"""The folder of the blobs on one disk: their paths, their removal, and the threads that write them."""
+
+# A *blob* holds bytes of objects. Its file is written in tmp/, and *published* by renaming it into blobs/.
+# During that time, its name is in the *journal* of the writing process. It is *settled*, and leaves the
+# journal, after its metadata is committed. Its *label* is an extended attribute with bucket and key.
+# A *direct* write bypasses the page cache.
+#
+# The first disk of a store is `root_dir`. Each *further* disk uses a subclass, which copes with a disk that
+# is missing or hangs.
+#
+# `remove` deletes the blob that it is given: the caller must know that no object uses it. `remove_unfinished`
+# deletes the files that dead processes left in tmp/. After a stop, writes are refused with Unavailable.
 
 from __future__ import annotations
 
@@ -49,8 +60,8 @@ class BlobFolder:
     """The path of ``metadata.db``, if it is known. Only ``root_dir`` has it."""
 
     def __init__(self, root: Path, *, durable: bool, disk_timeout: float = DISK_TIMEOUT) -> None:
-        """``durable``: sync published blobs."""
         self.durable = durable
+        """Whether blobs are synced when they are published."""
         self.disk_timeout = disk_timeout
         self.sparse = False
         """Whether folders in ``blobs/`` are created only when they are needed."""
@@ -58,17 +69,21 @@ class BlobFolder:
         """Number of bytes that writes have received and that are not in a file yet."""
         self.label_failed = False
         """Whether a label of this process could not be written."""
+
         self.direct_size = 0
         """Blobs of at least this many bytes are written past the page cache. With 0, none is."""
         self.direct_on_btrfs = False
         """Whether that also applies on Btrfs, which does not compress direct writes."""
         self._is_btrfs: bool | None = None
+        """It is ``None`` until it is first needed."""
         self._refused_direct_writes = False
         self.buffers = WriteBuffers()
+
         self.remover = FileRemover()
         self._root = root
         self.root = root.as_posix() if "?" in root.drive else str(root)  # after \\?\, Windows accepts no /
         """The root as a string: pathlib's joins take longer than the system calls of a read or write."""
+
         self._writers = SharedThreads(WRITERS, "bleepstore-write", spare=1)
         self._hashers = threading.Semaphore(HASHERS)
         self._hashing = 0
@@ -131,8 +146,11 @@ class BlobFolder:
 
     def remove_unfinished(self) -> None:
         """Remove the files in ``tmp/`` that no living process writes. Raises OSError."""
+        # List the files before the journals are read. A write enters its journal before it creates its file,
+        # so each listed file of a running write is in a journal. The other order could remove a new file.
         unfinished = {path.name for path in (self._root / "tmp").iterdir() if is_name(path.name.encode())}
-        for name in unfinished - self.journal.living():  # a name is in the journal before its file exists
+        being_written = self.journal.living()
+        for name in unfinished - being_written:
             self.remover.remove(self.temporary(name))
 
     async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
@@ -140,7 +158,8 @@ class BlobFolder:
         return await asyncio.get_running_loop().run_in_executor(None, partial(work, *args, **kwargs))
 
     async def change(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run work that changes the disk. If the work hangs, a further disk still serves reads."""
+        """Run work that changes the disk in a thread."""
+        # A further disk overrides this, so that it still serves reads if the work hangs.
         return await self.call(work, *args, **kwargs)
 
     async def delete_file(self, name: str) -> None:
@@ -172,7 +191,7 @@ class BlobFolder:
         self._leave_if_idle()
 
     def _leave_if_idle(self) -> None:
-        if self._settled and not self._calls:
+        if self._settled and self._calls == 0:
             with contextlib.suppress(Unavailable):
                 self.in_thread(self._leave_settled)
 
@@ -218,15 +237,19 @@ class BlobFolder:
 
     def hash_and_write(self, verify: Callable[[], None], write: Callable[[], None]) -> asyncio.Future[None]:
         """Call both functions in threads. The future is done when neither runs. Raises Unavailable."""
-        if 2 * (self._hashing + 1) > HASHERS:  # there are not two processors for each piece
+        # Hashing and writing at the same time needs two processors for each piece, including this one.
+        is_busy = 2 * (self._hashing + 1) > HASHERS
+        if is_busy:
             running = self.in_thread(self._hash_before, verify, write)
         else:
-            # The hash begins first. It takes longer, and the checksums of the write hold Python's lock.
+            # The hash begins first. It takes longer, and the checksums of the write hold the GIL.
             hashing = self._submit(partial(self._hash, verify))
             try:
                 running = self.in_thread(_write_during, write, hashing)
             except Unavailable as error:
+                # The hash is already submitted, and the future must not be done before it is.
                 running = asyncio.ensure_future(_raise_after(hashing, error))
+
         self._hashing += 1
         running.add_done_callback(self._hashed)
         return running
@@ -240,7 +263,7 @@ class BlobFolder:
 
     def _hash_before(self, verify: Callable[[], None], write: Callable[[], None]) -> None:
         self._hash(verify)
-        write()  # a slow disk must not stop the hashing
+        write()  # outside the semaphore: a slow disk must not stop the hashing of other pieces
 
     def _submit(self, work: Callable[[], T]) -> Future[T]:
         try:
@@ -253,7 +276,7 @@ def _write_during(write: Callable[[], None], hashing: Future[None]) -> None:
     try:
         write()
     finally:
-        hashing.result()  # its error comes first
+        hashing.result()  # if both fail, the error of the hash is raised
 
 
 async def _raise_after(hashing: Future[None], error: Exception) -> None:
@@ -263,7 +286,7 @@ async def _raise_after(hashing: Future[None], error: Exception) -> None:
 
 @cache
 def _label_writer() -> Callable[[int, str, bytes], None]:
-    """An idle server does not need the module, and a PUT should not pay for an import statement."""
+    # An idle server does not need the module, and a PUT should not pay for an import statement.
     from bleepstore_backend_local.blobs.label_attribute import write_label
 
     return write_label

@@ -1,10 +1,16 @@
 """Records the blobs that a process is writing. If it dies, its unfinished blobs are found without a scan.
 
-A process locks its file ``journal/NAME`` while it lives. The file has slots of 33 bytes. Each contains the
-name of a blob, or spaces if it is free, and ends with a line break. A name is written before the file of
-the blob exists. It is erased after the metadata was committed or the blob was removed. The journal is not
-synced: after a power failure, names may be missing, and ``scrub`` finds their blobs.
+Each process has a *journal*, the file ``journal/NAME``, and locks it. A process counts as *living* while its
+journal is locked, and otherwise as *dead*. This module removes only journals, never blobs.
 """
+
+# A journal has *slots* of 33 bytes. Each contains the name of a blob, or spaces if it is free, and ends with
+# a line break. A name is written before the file of the blob exists. It is erased after the metadata was
+# committed or the blob was removed. The journal is not synced: after a power failure, names may be missing,
+# and the scrub finds their blobs.
+#
+# A process removes its own journal when it closes it, unless names remain. The journal of a dead process is
+# removed by `dead` if it has no names, and by `forget` once the caller has dealt with all of them.
 
 from __future__ import annotations
 
@@ -18,10 +24,12 @@ from pathlib import Path
 
 from bleepstore.storage.disk_files import file_calls, is_locked, open_locked
 
-WIDTH = 33
-_FREE = b" " * 32 + b"\n"
+_NAME_LENGTH = 32
+WIDTH = _NAME_LENGTH + 1
+"""Bytes of a slot."""
+_FREE = b" " * _NAME_LENGTH + b"\n"
 _IN_JOURNAL = b"0123456789abcdef \n\0"
-"""A file with other bytes and no name may be the user's, if the data directory was chosen by mistake."""
+"""The bytes that can occur in a journal."""
 
 log = logging.getLogger("bleepstore.local")
 
@@ -30,19 +38,22 @@ class Journal:
     """The journal of this process. Its methods are thread-safe."""
 
     def __init__(self, folder: Path, name: str, *, writable: bool = True) -> None:
-        """``writable``: if it is False, this process can only read the journals of others."""
+        """Create and lock the journal. Unless ``writable``, it has no file and :meth:`enter` fails."""
         self._folder = folder
         self._path = folder / name
         self._file = -1
+        """The descriptor, which holds the lock. It is -1 if the journal is closed or not writable."""
         if writable:
             folder.mkdir(mode=0o700, exist_ok=True)
             with open_locked(self._path) as file:
                 self._file = os.dup(file.fileno())
+
         self._lock = threading.Lock()
         self._slots: dict[str, list[int]] = {}
         """The slots of each name. It can have two, if a write begins before the entry of the last one is
         erased."""
         self._free: list[int] = []
+        """The erased slots, which are used again."""
         self._end = 0
         """The first slot that was never used."""
 
@@ -51,9 +62,13 @@ class Journal:
         with self._lock:
             if self._file < 0:
                 raise OSError(errno.EROFS, os.strerror(errno.EROFS), str(self._path))
+
             slot = self._free[-1] if self._free else self._end
-            if file_calls.pwrite(self._file, blob.encode() + b"\n", slot * WIDTH) != WIDTH:
+            written = file_calls.pwrite(self._file, blob.encode() + b"\n", slot * WIDTH)
+            if written != WIDTH:
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self._path))
+
+            # Take the slot only now, so that it stays available if the write fails.
             if self._free:
                 self._free.pop()
             else:
@@ -66,37 +81,39 @@ class Journal:
             slots = self._slots.get(blob)
             if slots is None:
                 return
-            slot = slots[0]
+
+            slot = slots[0]  # the oldest entry
             try:
                 file_calls.pwrite(self._file, _FREE, slot * WIDTH)
             except OSError as error:
                 log.warning("blob %s stays in %s: %s", blob, self._path, error.strerror)
                 return
+
             del slots[0]
             if not slots:
                 del self._slots[blob]
             self._free.append(slot)
 
     def dead(self) -> list[str]:
-        """Names in the journals of dead processes."""
-        return self._look(())
+        """Names in the journals of dead processes. Their empty journals are removed."""
+        return self._sweep_dead(())
 
     def all(self) -> set[str]:
         """Names in the journals of all processes, living or dead."""
-        found: set[str] = set()
+        names: set[str] = set()
         for path in _journals(self._folder):
             with contextlib.suppress(FileNotFoundError), open(path, "rb", opener=file_calls.open) as file:
-                found.update(_names(file.read()))
-        return found
+                names.update(_names(file.read()))
+        return names
 
     def living(self) -> set[str]:
         """Names in the journals of living processes, including this one."""
-        found: set[str] = set()
+        names: set[str] = set()
         for path in _journals(self._folder):
             with contextlib.suppress(FileNotFoundError), open(path, "rb", opener=file_calls.open) as file:
                 if path == self._path or is_locked(file):
-                    found.update(_names(file.read()))
-        return found
+                    names.update(_names(file.read()))
+        return names
 
     def last_change(self) -> int:
         """When any process last began or ended a write, in nanoseconds since 1970. Raises OSError."""
@@ -108,29 +125,37 @@ class Journal:
 
     def forget(self, names: Collection[str]) -> None:
         """Remove journals of dead processes that contain no other names than ``names``."""
-        self._look(frozenset(names))
+        self._sweep_dead(frozenset(names))
 
-    def _look(self, decided: Collection[str]) -> list[str]:
-        """Names of dead processes that are not in ``decided``. Journals without such names are removed."""
-        found: list[str] = []
+    def _sweep_dead(self, resolved: Collection[str]) -> list[str]:
+        """Return the unresolved names of dead processes, and remove their journals that have none."""
+        all_unresolved: list[str] = []
         for path in _journals(self._folder):
             if path == self._path:
-                continue
+                continue  # on a file system without locks, this process would look dead
             with contextlib.suppress(FileNotFoundError), open(path, "rb", opener=file_calls.open) as file:
                 if is_locked(file):
                     continue
+
                 content = file.read()
-                names = [name for name in _names(content) if name not in decided]
-                found += names
-                if not names and (_names(content) or not content.strip(_IN_JOURNAL)):
+                names = _names(content)
+                unresolved = [name for name in names if name not in resolved]
+                if unresolved:
+                    all_unresolved += unresolved
+                    continue
+
+                # Any other file may be the user's, if the data directory was chosen by mistake.
+                is_journal = bool(names) or not content.strip(_IN_JOURNAL)
+                if is_journal:
                     with contextlib.suppress(PermissionError):  # on Windows, another program can keep it
                         path.unlink(missing_ok=True)
-        return found
+        return all_unresolved
 
     def close(self) -> None:
         """Close the journal. If it still contains names, the file stays for the next process. Idempotent."""
         with self._lock:
-            file, self._file = self._file, -1
+            file = self._file
+            self._file = -1
             if file < 0:
                 return
             if not self._slots:
@@ -139,27 +164,27 @@ class Journal:
 
 
 def living_processes(folder: Path) -> int:
-    """Number of processes that have a journal in ``folder``. Raises OSError."""
+    """Number of living processes that have a journal in ``folder``. Raises OSError."""
     count = 0
     for path in _journals(folder):
         with contextlib.suppress(FileNotFoundError), open(path, "rb", opener=file_calls.open) as file:
-            count += is_locked(file)
+            if is_locked(file):
+                count += 1
     return count
 
 
 def _journals(folder: Path) -> list[Path]:
-    """Names that begin with a dot are locks, or removed files that NFS and FUSE keep while they are open.
-
-    A Synology NAS adds the folder ``@eaDir``.
-    """
+    # Names that begin with a dot are locks, or removed files that NFS and FUSE keep while they are open.
+    # A Synology NAS adds the folder `@eaDir`.
     return sorted(path for path in folder.iterdir() if not path.name.startswith((".", "@")))
 
 
 def _names(content: bytes) -> list[str]:
-    lines = (content[at : at + 32] for at in range(0, len(content), WIDTH))
+    lines = (content[at : at + _NAME_LENGTH] for at in range(0, len(content), WIDTH))
     return [line.decode() for line in lines if is_name(line)]
 
 
 def is_name(line: bytes) -> bool:
     """Whether this is a valid name of a blob: 32 lower-case hex digits."""
-    return len(line) == 32 and not line.translate(None, b"0123456789abcdef")
+    # `translate` deletes the hex digits, so nothing may remain.
+    return len(line) == _NAME_LENGTH and not line.translate(None, b"0123456789abcdef")

@@ -1,10 +1,15 @@
-"""Reads a span of a blob, and checks each block before it returns it.
+"""Reads a *span* (a range of bytes) from the file of a blob, and returns no byte that it has not checked.
 
-Data in the page cache is read on the event loop, because switching to a thread would take longer. Other
-data is read in threads. The kernel then reads ahead, so the next piece may be in the cache. If it is not
-for several pieces, threads read the rest, one piece ahead. If a blob cannot be opened from the cache, a
-thread opens it again.
+The file has the data, and then a *trailer* with a checksum for each *block* of 64 KiB. A *piece* is the
+blocks of one read. A wrong checksum or file size raises Damaged. Nothing is changed or repaired here.
 """
+
+# Opening reads the trailer and the first piece, so that their errors are raised before a reply begins.
+#
+# Data in the page cache is read on the event loop, because switching to a thread would take longer. Other
+# data is read in threads. The kernel then reads ahead, so the next piece may be in the cache. After
+# MAX_MISSES misses in a row, threads read the rest, one piece ahead. If a blob cannot be opened from the
+# cache, the caller opens it again in a thread.
 
 from __future__ import annotations
 
@@ -41,14 +46,16 @@ class LocalReader(BlobReader):
 
     def __init__(self, file: int, blob: Blob, start: int, end: int, *, from_disk: bool = False) -> None:
         self._file = file
+        """The descriptor, or -1 once the reader is closed."""
         self._from_disk = from_disk
         self._blob = blob
         self._start = start
         self._end = end
         self._reads_ahead = False
-        self._first = b""
+        self._first_piece = b""
         self._sums: array[int] = array("I")
         self._running: asyncio.Future[bytes] | None = None
+        """The latest read in a thread."""
 
     @classmethod
     def open(
@@ -65,12 +72,14 @@ class LocalReader(BlobReader):
         reader = cls(file, blob, start, end, from_disk=from_disk)
         if from_disk:
             uncache(file)
+
         try:
             with faults(blob.name):
+                # One more byte reveals a file that is too long.
                 trailer = file_calls.pread(file, trailer_size(blob.size) + 1, blob.size)
             reader._sums = read_trailer(trailer, blob.size, blob.name)
             if end > start:
-                reader._first = reader._read(start - start % BLOCK)
+                reader._first_piece = reader._read(start - start % BLOCK)
         except BaseException:
             reader.release()
             raise
@@ -83,7 +92,7 @@ class LocalReader(BlobReader):
         reader = cls.open(path, blob, 0, None)
         with faults(blob.name):
             reader.release()
-        return reader._first
+        return reader._first_piece
 
     @classmethod
     def open_cached(cls, path: Path | str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
@@ -95,19 +104,23 @@ class LocalReader(BlobReader):
         end = blob.size if length is None else min(start + length, blob.size)
         if read_cached is None or end <= start:
             return None
+
         try:
             file = file_calls.open(path, os.O_RDONLY)
         except FileNotFoundError:
             raise
         except OSError:
             return None
+
         reader = cls(file, blob, start, end)
+        # A trailer that is not in the cache looks damaged, too. `open` reports real damage.
         with contextlib.suppress(Damaged):
             trailer = memoryview(bytearray(trailer_size(blob.size) + 1))
             size = read_cached(file, trailer, blob.size)
             reader._sums = read_trailer(bytes(trailer[:size]), blob.size, blob.name)
-            reader._first = reader._read_cached(start - start % BLOCK)
-        if reader._first:
+            reader._first_piece = reader._read_cached(start - start % BLOCK)
+
+        if reader._first_piece:
             return reader
         reader.release()
         return None
@@ -115,13 +128,14 @@ class LocalReader(BlobReader):
     @property
     def has_whole_span(self) -> bool:
         """Whether the first piece contains the whole span. Ask before the iteration."""
-        return self._start + len(self._first) >= self._end
+        return self._start + len(self._first_piece) >= self._end
 
-    def _bounds(self, at: int, piece: int) -> int:
+    def _piece_length(self, at: int, max_length: int) -> int:
         """Number of bytes to read for the piece at ``at``."""
         # Only whole blocks can be checked, so the last one is read beyond the end of the span.
-        last = min(-(-self._end // BLOCK) * BLOCK, self._blob.size)
-        return min(piece, last - at)
+        end_of_block = (self._end + BLOCK - 1) // BLOCK * BLOCK
+        end = min(end_of_block, self._blob.size)
+        return min(max_length, end - at)
 
     def _checked(self, data: bytes, at: int) -> bytes:
         """Check the piece at ``at``, where a block begins, and return its part in the span.
@@ -129,9 +143,12 @@ class LocalReader(BlobReader):
         Raises Damaged.
         """
         check_blocks(data, at // BLOCK, self._sums, self._blob.name)
-        front = max(self._start - at, 0)
-        back = self._end - at
-        return data if front == 0 and back >= len(data) else data[front:back]
+
+        start = max(self._start - at, 0)
+        end = self._end - at
+        if start == 0 and end >= len(data):
+            return data
+        return data[start:end]
 
     def _read_ahead(self, at: int) -> None:
         """If much of the span is left, let the kernel read twice as far ahead as usual (posix_fadvise(2)).
@@ -144,10 +161,10 @@ class LocalReader(BlobReader):
 
     def _read(self, at: int) -> bytes:
         self._read_ahead(at)
-        want = self._bounds(at, PIECE)
+        length = self._piece_length(at, PIECE)
         with faults(self._blob.name):
-            data = file_calls.pread(self._file, want, at)
-        if len(data) != want:
+            data = file_calls.pread(self._file, length, at)
+        if len(data) != length:
             raise Damaged(f"blob {self._blob.name} is cut short")
         return self._checked(data, at)
 
@@ -157,30 +174,42 @@ class LocalReader(BlobReader):
     def _read_cached(self, at: int) -> bytes:
         """The piece at ``at``, or ``b""`` if it is not completely in the page cache."""
         assert read_cached is not None
-        memory = PieceMemory(self._bounds(at, CACHED_PIECE))
+        memory = PieceMemory(self._piece_length(at, CACHED_PIECE))
         memory.filled = read_cached(self._file, memory.free(), at)
-        return self._checked(memory.take(), at) if memory.filled == memory.size else b""
+        if memory.filled != memory.size:
+            return b""
+        return self._checked(memory.take(), at)
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the pieces. All except the last end with a block."""
-        piece, self._first = self._first, b""
+        piece = self._first_piece
+        self._first_piece = b""
         at = self._start
-        has_cache = self.may_use_event_loop and read_cached is not None and not self._from_disk
-        misses = 0 if has_cache else MAX_MISSES
+        tries_cache = self.may_use_event_loop and read_cached is not None and not self._from_disk
+        misses = 0
+
         while piece:
             at += len(piece)
             running = None
-            if at < self._end and misses == MAX_MISSES:
-                self._running = running = self._read_in_thread(at)  # while this piece is sent
+            if at < self._end and not tries_cache:
+                # Read the next piece while this one is sent.
+                running = self._read_in_thread(at)
+                self._running = running
+
             yield piece
             if at >= self._end:
                 return
+
             if running is None:
-                if piece := self._read_cached(at):
+                piece = self._read_cached(at)
+                if piece:
                     misses = 0
                     continue
                 misses += 1
-                self._running = running = self._read_in_thread(at)
+                tries_cache = misses < MAX_MISSES
+                running = self._read_in_thread(at)
+                self._running = running
+
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
             piece = await asyncio.shield(running)
 
@@ -190,18 +219,21 @@ class LocalReader(BlobReader):
         file = self._file
         if running is None or running.done():
             self.release()
-            _look(running)
+            _retrieve_error(running)
             return
-        # If the read has not begun, it fails because ``_file`` is -1. Otherwise the file is closed after it.
+
+        # The descriptor stays open until the read ends, because another file could get its number. A callback
+        # closes it, even if this wait is cancelled. A read that has not begun fails, because `_file` is -1.
         self._file = -1
         if file >= 0:
-            running.add_done_callback(_look)
+            running.add_done_callback(_retrieve_error)
             running.add_done_callback(lambda _: self._close(file))
         await asyncio.wait((running,))
 
     def release(self) -> None:
         """Close the file. Call it only if no read is running."""
-        file, self._file = self._file, -1
+        file = self._file
+        self._file = -1
         if file >= 0:
             self._close(file)
 
@@ -236,7 +268,7 @@ def _advise(file: int, advice: str, start: int = 0, length: int = 0) -> None:
             os.posix_fadvise(file, start, length, getattr(os, advice))
 
 
-def _look(running: asyncio.Future[bytes] | None) -> None:
+def _retrieve_error(running: asyncio.Future[bytes] | None) -> None:
     """Retrieve the exception of an abandoned read, so that asyncio does not log it."""
     if running is not None and not running.cancelled():
         running.exception()

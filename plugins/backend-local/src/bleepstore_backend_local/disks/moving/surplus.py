@@ -1,4 +1,11 @@
-"""Removes the second copy of a file that ``scrub`` has found intact on two disks."""
+"""Removes surplus copies of a blob that the scrub, which reads all files, has found intact on several disks.
+
+An interrupted move between disks leaves such copies. The first copy on an *active* disk, which is one that
+gets new files, is synced and kept. Only then are the other intact copies removed.
+
+Nothing is removed if the store is not writable, if files are being moved, if no active disk has an intact
+copy, if the blob is being written, or if the kept copy cannot be synced.
+"""
 
 from __future__ import annotations
 
@@ -20,28 +27,37 @@ log = logging.getLogger("bleepstore.local")
 
 
 async def remove_surplus(disks: DiskSet, name: str, intact: Sequence[BlobFolder]) -> None:
-    """Keep one of the ``intact`` copies. Errors are ignored, because the next scrub tries again.
-
-    It needs the lock of the mover: a move or another scrub might remove the copy that is kept here.
-    """
-    if not os.access(f"{disks.first.root}/journal", os.W_OK):
+    """Keep the blob on one of the disks ``intact``. Errors are ignored: the next scrub tries again."""
+    first = disks.first
+    if not os.access(f"{first.root}/journal", os.W_OK):
         return
-    with contextlib.suppress(OSError, StorageFault), mover_lock(disks.first.root) as is_mover:
+
+    # Without the mover's lock, a move or another scrub might remove the copy that is kept here.
+    with contextlib.suppress(OSError, StorageFault), mover_lock(first.root) as is_mover:
         disks.refresh()
-        kept = next((disk for disk in intact if disk in disks.active()), None)
+        active = disks.active()
+        kept = next((disk for disk in intact if disk in active), None)
         if not is_mover or kept is None:
             return
-        if name in await disks.first.call(disks.first.journal.living):
+
+        being_written = await first.call(first.journal.living)
+        if name in being_written:
             return  # a write that fails removes its file, which may be the one that is kept
+
+        # Sync first: the move may have ended before its last sync, and a power failure would then take the
+        # only copy. This also proves that the file still exists now that the lock is held.
         await kept.change(_sync, kept.path(name))
+
         for disk in intact:
             if disk is not kept:
-                await disk.change(keeping_lock(partial(disk.remover.remove, disk.path(name))))
+                remove = partial(disk.remover.remove, disk.path(name))
+                # A removal that hangs keeps the lock, so that no later mover relies on its file.
+                await disk.change(keeping_lock(remove))
                 log.info("blob %s: its copy on %s was removed, because %s has it", name, disk.root, kept.root)
 
 
 def _sync(path: Path) -> None:
-    """A move may have ended before its last sync. Raises OSError, also if the file is gone."""
+    """Sync a file and its folder. Raises OSError, for example if the file is gone."""
     with path.open("rb") as file:
         sync_file(file.fileno())
     sync_folder(path.parent)
