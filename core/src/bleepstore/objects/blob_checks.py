@@ -31,7 +31,7 @@ class PartLost(BlobMissing):
 
 @contextmanager
 def reading_part(number: int) -> Iterator[None]:
-    """Raise PartLost for the faults that prove a loss. A silent node or a missing disk proves nothing."""
+    """Turn the faults that prove a loss into PartLost. A silent node or a missing disk proves nothing."""
     try:
         yield
     except (BlobMissing, Damaged) as fault:
@@ -41,7 +41,10 @@ def reading_part(number: int) -> Iterator[None]:
 async def check_parts(
     metadata: MetadataEngine, storage: StorageBackend, upload: UploadRecord, numbers: Sequence[int]
 ) -> None:
-    """Raises PartLost, or another StorageFault if the storage cannot tell."""
+    """Check that the blobs of parts exist.
+
+    Raises PartLost, or another StorageFault if the storage cannot tell.
+    """
 
     async def check_part(number: int) -> None:
         with reading_part(number):
@@ -58,7 +61,7 @@ async def check_parts(
 
 
 async def check_segments(storage: StorageBackend, segments: Sequence[Segment]) -> None:
-    """Raises the StorageFault that a read would get."""
+    """Check that the blobs of segments exist. Raises the StorageFault that a read would get."""
     blobs = [
         Blob(name=segment.blob, size=segment.blob_size, token=segment.token)
         for segment in segments

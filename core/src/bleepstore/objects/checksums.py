@@ -50,7 +50,7 @@ class Checksummer(ABC):
 
 
 class _Crc(Checksummer):
-    """``extend`` takes more data and the CRC of the data before, and returns the new CRC."""
+    """A running CRC. ``extend`` takes more data and the CRC of the data before, and returns the new CRC."""
 
     __slots__ = ("_extend", "_size", "_value", "algorithm")
 
@@ -149,7 +149,7 @@ HEADERS: dict[str, str] = {a.header: a.name for a in ALGORITHMS.values()}
 
 
 def checksummer(algorithm: str) -> Checksummer:
-    """Raises KeyError for an unknown algorithm."""
+    """Start a checksum. Raises KeyError for an unknown algorithm."""
     return ALGORITHMS[algorithm].make(algorithm)
 
 
@@ -202,7 +202,7 @@ def combine(algorithm: str, parts: Sequence[tuple[str, int]]) -> str:
 
 
 async def combine_in_turns(algorithm: str, spans: Sequence[tuple[str, int]]) -> str:
-    """:func:`combine`, with pauses in which other requests can run."""
+    """Combine checksums like :func:`combine`, with pauses in which other requests can run."""
     value = combine(algorithm, spans[:GROUP_SIZE])
     size = 0
     for at in range(GROUP_SIZE, len(spans), GROUP_SIZE):

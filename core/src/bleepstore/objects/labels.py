@@ -52,7 +52,7 @@ class Label(NamedTuple):
 
 
 def target_of_write(write: NewObject | NewPart, encryption: Encryption | None) -> Target:
-    """:func:`labelled_target` for the body of an object or a part."""
+    """The :func:`labelled_target` for the body of an object or a part."""
     if isinstance(write, NewObject):
         return labelled_target(write.bucket.name, write.key, write.attributes, encryption)
     upload = write.upload
@@ -74,7 +74,7 @@ def labelled_target(
 
 
 def parse_label(data: bytes) -> Label | None:
-    """``None`` if the label has another format."""
+    """Decode a label. Returns ``None`` if it has another format."""
     try:
         version, bucket, content_type, place, cipher, key = data.decode().split("\0", 5)
         part = encryption = None
@@ -106,7 +106,7 @@ def _encryption_field(encryption: Encryption) -> str:
 
 
 def _parse_encryption(field: str) -> Encryption:
-    """Raises ValueError."""
+    """Decode the encryption field of a label. Raises ValueError."""
     algorithm, cipher, *rest = field.split(",", 6)
     data_key, salt, key_check, context, kms_key = (value or None for value in [*rest, *[""] * 5][:5])
     return Encryption(

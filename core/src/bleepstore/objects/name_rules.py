@@ -39,13 +39,13 @@ def is_bucket_name(name: str) -> bool:
 
 
 def check_bucket_name(name: str) -> None:
-    """Raises S3Error InvalidBucketName."""
+    """Validate a bucket name. Raises S3Error InvalidBucketName."""
     if not is_bucket_name(name):
         raise S3Error("InvalidBucketName", BucketName=name)
 
 
 def check_key(key: str) -> None:
-    """Raises S3Error KeyTooLongError above 1,024 bytes."""
+    """Check the length of a key. Raises S3Error KeyTooLongError above 1,024 bytes."""
     # A character has at most four bytes, so short keys need not be encoded to measure them.
     if len(key) > MAX_KEY_BYTES // 4:
         size = len(key.encode())

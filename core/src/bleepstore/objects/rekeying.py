@@ -24,7 +24,10 @@ MAX_BLOB_BYTES = 1024**3
 async def rekey_version(
     objects: ObjectStore, bucket: str, record: ObjectRecord, key: ObjectKey, new_id: Callable[[], str]
 ) -> None:
-    """Raises Refused OBJECT_CHANGED, StorageFault, and the errors of the metadata engine."""
+    """Rewrite the bytes of a version with another key.
+
+    Raises Refused OBJECT_CHANGED, StorageFault, and the errors of the metadata engine.
+    """
     storage = objects.storage
     blobs: list[tuple[str, int]] = []
     written: list[StagedBlob] = []
@@ -77,7 +80,7 @@ def _labelled(bucket: str, record: ObjectRecord, key: ObjectKey, blobs: list[tup
 
 
 def _new_name(objects: ObjectStore, record: ObjectRecord, new_id: str) -> str:
-    """It keeps the time in the name of the old blob: undo takes a newer blob as a sign of an import."""
+    """A new blob name with the time of the old one: undo takes a newer blob as a sign of an import."""
     if record.blob is not None and time_in_name(record.blob) is not None:
         new_id = record.blob[:TIME_DIGITS] + new_id[TIME_DIGITS:]
     return objects.storage.new_name(new_id)

@@ -46,7 +46,7 @@ class RunningDigests:
 
     @property
     def checksum(self) -> Checksum | None:
-        """``None`` without an algorithm. Valid only after the last piece."""
+        """The checksum, or ``None`` without an algorithm. Valid only after the last piece."""
         if self._algorithm is None or self._checksum is None:
             return None
         if self._value is None:

@@ -160,7 +160,7 @@ class ObjectStore(ABC):
         """
         if claim:
             raise Unsupported("--claim is only for gateways, and this storage backend is not one")
-        if self.metadata.attached:  # this process is a command, and a server may use the store
+        if self.metadata.attached:  # a running server may own the store
             await self.storage.attach(self.metadata.store_id)
         else:
             await self.storage.start(self.metadata.store_id, fresh=self.metadata.fresh)

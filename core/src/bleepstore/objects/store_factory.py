@@ -42,7 +42,7 @@ def make_store(
     keys: ObjectKeys | None = None,
     encrypted_at_rest: bool = False,
 ) -> ObjectStore:
-    """``inline_limit``: objects up to this size in bytes are stored in the metadata database."""
+    """Create the object store for a backend. Objects up to ``inline_limit`` bytes go into the database."""
     if isinstance(storage, NativeBackend):
         # Imported here, so that a local store does not keep this code in memory.
         from bleepstore.objects.gateway.engines import Engines

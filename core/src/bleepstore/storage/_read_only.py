@@ -12,7 +12,7 @@ from bleepstore.storage.native import NativeBackend, UpstreamObject
 
 class ReadOnlyCloud(NativeBackend):
     def __init__(self, backend: NativeBackend, reason: str) -> None:
-        """``reason``: the message of each refusal."""
+        """Wrap a backend. ``reason`` is the message of each refusal."""
         self._backend = backend
         self._reason = reason
         self._store = ""
@@ -26,7 +26,7 @@ class ReadOnlyCloud(NativeBackend):
     begin_upload = abort_upload = delete = claim = _refuse
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
-        """The backend's own ``start`` and ``check`` may test the service with writes."""
+        # Do not call the backend's own `start` and `check`, which may test the service with writes.
         self._store = store_id
         await self.check()
         self.encryption_algorithms = self._backend.encryption_algorithms

@@ -36,6 +36,6 @@ def failure(path: str | os.PathLike[str] | None = None) -> OSError:
 
 
 def check(result: int, path: str | os.PathLike[str] | None = None) -> None:
-    """Raises OSError for the result 0, by which most functions report a failure."""
+    """Turn the result 0, by which most functions report a failure, into an OSError."""
     if not result:
         raise failure(path)

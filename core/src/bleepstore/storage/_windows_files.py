@@ -46,7 +46,8 @@ def _handle(file: int) -> Handle:
 
 
 def open(path: str | os.PathLike[str], flags: int, mode: int = 0o777, /) -> int:
-    """``os.open`` would convert line ends, ignore the mode, and keep others from deleting the file."""
+    """Open a file as ``os.open`` does on Unix."""
+    # `os.open` would convert line ends, ignore the mode, and keep others from deleting the file.
     access = _READ | _WRITE if flags & os.O_RDWR else _WRITE if flags & os.O_WRONLY else _READ
     if flags & os.O_CREAT:
         action = _CREATE_NEW if flags & os.O_EXCL else _CREATE_ALWAYS if flags & os.O_TRUNC else _OPEN_ALWAYS
@@ -115,6 +116,7 @@ def lock(file: int, *, shared: bool, wait: bool) -> bool:
 
 
 def make_folder(folder: Path) -> None:
-    """``mkdir`` ignores its mode before Python 3.11.10 and 3.12.4."""
+    """Create a private folder."""
+    # `mkdir` ignores its mode before Python 3.11.10 and 3.12.4.
     done = library("kernel32").CreateDirectoryW(str(folder), byref(private_attributes(of_folder=True)))
     check(done or (last_error() == _ALREADY_EXISTS and folder.is_dir()), folder)

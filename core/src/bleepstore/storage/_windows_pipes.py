@@ -27,7 +27,7 @@ def has_lost_reader(file: int) -> bool:
 
 
 def allow_escape_sequences(file: int) -> None:
-    """A console prints the sequences of a progress line as text unless they are allowed."""
+    # A console prints the sequences of a progress line as text unless they are allowed.
     handle = Handle(import_module("msvcrt").get_osfhandle(file))
     mode = c_uint32()
     if library("kernel32").GetConsoleMode(handle, byref(mode)):

@@ -431,7 +431,7 @@ class StorageBackend(ABC):
         raise Unsupported("the backend cannot be scrubbed")
 
     async def scrubbed(self) -> None:
-        """All blobs were read and checked now. Record the time for :meth:`measures`."""
+        """Record for :meth:`measures` that all blobs were read and checked just now."""
         return
 
     async def set_aside(self, name: str, where: Aside) -> str | None:

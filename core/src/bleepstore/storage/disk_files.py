@@ -203,7 +203,7 @@ def sync_open_folder(descriptor: int) -> None:
 
 
 def _flush_drive(descriptor: int) -> bool:
-    """On macOS, fsync(2) leaves data in the cache of the drive. SMB refuses the call that empties it."""
+    # On macOS, fsync(2) leaves data in the cache of the drive. SMB refuses the call that empties it.
     command = None if _IS_WINDOWS else getattr(fcntl, "F_FULLFSYNC", None)
     if command is None:
         return False
@@ -269,7 +269,7 @@ def write_file(
 
 
 def _copy_permissions(like: os.stat_result, descriptor: int) -> None:
-    """Changes only what differs, because file systems without owners and modes refuse both calls."""
+    # Change only what differs, because file systems without owners and modes refuse both calls.
     current = os.fstat(descriptor)
     if (current.st_uid, current.st_gid) != (like.st_uid, like.st_gid):
         os.fchown(descriptor, like.st_uid, like.st_gid)

@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 
 def folder_in(url: str) -> Path:
-    """Accepts any scheme. Raises ValueError."""
+    """Return the folder that a URL of any scheme names. Raises ValueError."""
     scheme, _, rest = url.partition("://")
     host, slash, path = rest.partition("/")
     if host not in ("", "localhost") or not path.strip("/"):
@@ -26,7 +26,7 @@ def folder_in(url: str) -> Path:
 
 
 def folder_of(url: str) -> Path | None:
-    """``None`` if the text is not a valid ``file://`` URL."""
+    """Return the folder of a ``file://`` URL, or ``None`` if the text is not a valid one."""
     with contextlib.suppress(ValueError):
         return folder_in(url) if url.startswith("file://") else None
     return None

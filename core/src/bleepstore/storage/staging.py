@@ -92,7 +92,7 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
         self._running = self.backend.calls.run(self.blob_name, work, *args, **kwargs)
 
     def look(self) -> None:
-        """If the running call has ended, raise its error."""
+        """Check the running call without waiting, and raise its error if it has failed."""
         if self._running is not None and self._running.done():
             self._running.result()
             self._running = None
@@ -120,7 +120,7 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
     # --- the contract -----------------------------------------------------------------------------------
 
     async def write(self, data: Buffer) -> None:
-        """Raise Unsupported: only writes of bodies and parts accept data."""
+        """Refuse the data with Unsupported: only writes of bodies and parts accept any."""
         raise Unsupported("a copy accepts no data")
 
     async def seal(self) -> str:

@@ -84,7 +84,9 @@ class Calls:
         *,
         long: int = 0,
     ) -> None:
-        """``threads`` run short calls. ``long`` more threads run long calls; 0 lets them share the others.
+        """Create the thread pools for a service.
+
+        ``threads`` run short calls. ``long`` more threads run long calls; 0 lets them share the others.
 
         ``faults(what)`` is a context manager that surrounds each call in its thread. It turns errors of the
         SDK into StorageFaults. Names of threads and loggers contain ``service``.
@@ -209,9 +211,9 @@ class Buffers:
     """
 
     def __init__(self, size: int, limit: int) -> None:
-        """``size``: the usual size in bytes.
+        """Create a pool of buffers whose usual size is ``size`` bytes.
 
-        ``limit``: if buffers use this many bytes, they are ``scarce``.
+        Buffers are ``scarce`` while they use ``limit`` bytes.
         """
         self._size = size
         self._limit = limit

@@ -185,7 +185,7 @@ class WatchedBackend(NativeBackend, ABC):
         raise Unsupported(f"{name}: this backend cannot rename objects between these places")
 
     async def recover_rename(self, source: str, name: str) -> None:
-        """After an interrupted :meth:`rename`, make sure that the object has at least one of these names."""
+        """Make sure that the object has at least one of these names after an interrupted :meth:`rename`."""
         return
 
     async def remove_empty_folders(

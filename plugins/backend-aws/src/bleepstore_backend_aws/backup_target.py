@@ -38,7 +38,8 @@ _LOCK_REMEDY = (
 
 class AwsBackupFile(AwsBody):
     def publish_blocking(self, expect: str | None) -> str:
-        """A lock refuses before the precondition does, and a retry does not find a completed upload."""
+        # Two other errors can mean that the object exists: a lock refuses before the precondition does, and a
+        # retry does not find a completed upload.
         try:
             return super().publish_blocking(expect)
         except ClientError as error:
@@ -49,10 +50,13 @@ class AwsBackupFile(AwsBody):
 
 
 class AwsBackupTarget(AwsBackend, BatchReads):
-    """The marker is the same as in other backends, so a copy of the target in a folder is also a target."""
+    """A backup target in an S3 bucket.
+
+    The marker is the same as in other backends, so a copy of the target in a folder is also a target.
+    """
 
     def __init__(self, section: AwsBackupSettings, *, is_cluster: bool) -> None:
-        """``single_writer`` does not apply to a cluster: two nodes can write at once after a failover."""
+        # `single_writer` does not apply to a cluster: two nodes can write at once after a failover.
         super().__init__(section)
         self._is_cluster = is_cluster
         self.honoured = NOT_TESTED
@@ -81,7 +85,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
             raise
 
     def connect(self) -> None:
-        """Errors name the service, because AWS_ENDPOINT_URL or a profile may have chosen it."""
+        # Errors name the service, because AWS_ENDPOINT_URL or a profile may have chosen it.
         super().connect()
         address = urlsplit(self.upstream.client.meta.endpoint_url).netloc.rpartition("@")[2]
         self.place = f"bucket {self.upstream.bucket} at {address}"
@@ -97,7 +101,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
         return super().decode_marker(content) if is_of_gateway else CloudBackend.decode_marker(self, content)
 
     def write_marker(self, content: bytes, *, expect: str | None) -> None:
-        """All targets have the same marker, so it needs no precondition."""
+        # All targets have the same marker, so it needs no precondition.
         self._put_marker(content, None)
 
     def _put_marker(self, content: bytes, expect: str | None) -> None:
@@ -114,7 +118,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
     async def stage(
         self, name: str, *, size: int | None = None, target: Target | None = None
     ) -> NativeStaged:
-        """The first writes wait for one test of the service, so that a run without changes sends nothing."""
+        # The first writes wait for one test of the service, so that a run without changes sends nothing.
         if target is None:
             raise Unsupported(f"{name}: an object needs a bucket and a key")
         if not self.honoured.put and (self._is_cluster or not self.upstream.single_writer):
@@ -125,7 +129,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
         return AwsBackupFile(self, name, target, size)
 
     async def read_batch(self, limits: Mapping[str, int]) -> Mapping[str, bytes]:
-        """Each file takes one request, whereas ``stat`` and ``open`` take two."""
+        """Read small files with one request each, whereas ``stat`` and ``open`` take two."""
         contents = {}
         with contextlib.suppress(StorageFault):  # the ordinary read of that file reports it
             for name, limit in limits.items():

@@ -155,7 +155,10 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
 
 
 def _authorities(section: AwsSettings) -> str | None:
-    """Raises ValueError. The SDK would report an unusable file as an error of the connection."""
+    """The path of ``ca_file``, if it is set. Raises ValueError if the file is unusable.
+
+    The SDK would report that as an error of the connection.
+    """
     if not isinstance(section, AwsBackupSettings) or section.ca_file is None:
         return None
     try:
@@ -167,7 +170,10 @@ def _authorities(section: AwsSettings) -> str | None:
 
 
 def _delay_after_429(section: AwsSettings, response: Any, attempts: int, **_: Any) -> float | None:
-    """The SDK repeats such a call too soon or not at all. ``None`` leaves the decision to the SDK."""
+    """The seconds before a throttled call is repeated, or ``None`` to leave the decision to the SDK.
+
+    The SDK repeats such a call too soon or not at all.
+    """
     is_throttled = response is not None and response[0].status_code == 429
     return WRITE_INTERVAL * attempts if is_throttled and attempts < section.attempts else None
 

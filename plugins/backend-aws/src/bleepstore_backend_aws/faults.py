@@ -114,7 +114,7 @@ def kind(error: Exception) -> type[StorageFault]:
 
 
 def _is_about_encryption(error: ClientError) -> bool:
-    """Errors of the key service have their own codes. Other refusals differ only in their message."""
+    # Errors of the key service have their own codes. Other refusals differ only in their message.
     if code(error).startswith(("KMS.", "kms:")):  # AWS, MinIO
         return True
     if code(error) in (

@@ -79,7 +79,7 @@ def change(
 
 
 def _is_key_mismatch(error: Exception) -> bool:
-    """MinIO refuses a precondition if either the request or the old object has SSE-C, but not both."""
+    # MinIO refuses a precondition if either the request or the old object has SSE-C, but not both.
     return kind(error) is EncryptionRefused and code(error) == "InvalidRequest"
 
 
@@ -143,7 +143,7 @@ def _listed(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
 
 @contextmanager
 def _looked_up(upstream: Upstream, name: str, expect: str | None, *, honoured: bool) -> Iterator[None]:
-    """If the service ignores the precondition, check it here. Only one thread changes ``name`` at a time."""
+    """Check a precondition that the service ignores. Only one thread then changes ``name`` at a time."""
     if honoured or expect is None:
         yield
         return

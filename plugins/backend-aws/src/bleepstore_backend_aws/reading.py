@@ -36,7 +36,7 @@ class AwsReader(BlobReader):
     def __init__(
         self, backend: AwsBucket, blob: Blob, start: int, length: int | None, key: bytes | None = None
     ) -> None:
-        """``key`` is the customer's key of SSE-C."""
+        """Prepare a read. ``key`` is the customer's key of SSE-C."""
         self._calls = backend.calls
         self._client = backend.upstream.client
         self._blob = blob

@@ -47,7 +47,7 @@ class AwsSettings:
 
     @property
     def connect_timeout(self) -> int:
-        """Seconds. The HTTP library also applies it while it sends a body."""
+        """The seconds to wait for a connection. The HTTP library also applies them while it sends a body."""
         return 3
 
 
@@ -76,7 +76,7 @@ class AwsBackupSettings(AwsSettings):
     kms_key_id: str = setting("", "With aws:kms: the ARN of the key, as in the bucket's policy.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Validate the settings. Raises ValueError."""
         _check_access(self)
         if self.kms_key_id and not self.server_side_encryption.startswith("aws:kms"):
             raise ValueError("kms_key_id: set server_side_encryption to aws:kms too")
@@ -87,7 +87,10 @@ class AwsBackupSettings(AwsSettings):
 
     @property
     def connect_timeout(self) -> int:
-        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        """The seconds to wait for a connection.
+
+        Parallel uploads on a slow uplink stall each other for many seconds.
+        """
         return self.timeout
 
 
@@ -105,7 +108,7 @@ class AwsKmsSettings:
     timeout: Duration = setting(Duration(10_000), "How long a call may take, including one retry.")
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Validate the settings. Raises ValueError."""
         _check_access(self)
 
 

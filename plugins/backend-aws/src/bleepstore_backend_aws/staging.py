@@ -238,7 +238,7 @@ class AwsBody(AwsObject):
     # --- the end ----------------------------------------------------------------------------------------
 
     async def settle(self) -> None:
-        """When the backend stops, this write needs nothing more."""
+        """End the write, so that the backend need not clean it up when it stops."""
         await super().settle()
         self.backend.writes.discard(self.stop)
 

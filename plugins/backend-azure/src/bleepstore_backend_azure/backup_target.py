@@ -81,5 +81,5 @@ class AzureBackupFile(AzureBody):
         return token_of(str(done["etag"]))
 
     def remove_blocking(self) -> None:
-        """The blocks stay: they cannot be deleted without a blob that another write may have published."""
+        # The blocks stay: they cannot be deleted without a blob that another write may have published.
         ThreadedStaged.remove_blocking(self)

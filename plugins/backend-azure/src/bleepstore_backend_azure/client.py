@@ -85,7 +85,7 @@ def connect(section: AzureSettings, environ: Mapping[str, str] | None = None) ->
 
 
 def check_account(section: AzureSettings, environ: Mapping[str, str]) -> None:
-    """Raises BackendFailed if neither the settings nor the variables say where the container is."""
+    """Check that the settings or the variables say where the container is. Raises BackendFailed."""
     has_variable = environ.get("AZURE_STORAGE_CONNECTION_STRING") or environ.get("AZURE_STORAGE_ACCOUNT")
     if not (section.account or section.endpoint or has_variable):
         raise BackendFailed(

@@ -24,7 +24,7 @@ class AzureCopy(AzureStaged):
         self._direct = True
 
     def seal_blocking(self) -> str:
-        """If headers change, create the private blob."""
+        """Check the source, and create the private blob if the headers change."""
         found = at_token(self._source, self._token)
         self.size = found.size
         md5 = md5_of(found)

@@ -37,7 +37,7 @@ def scope_of(target: Target) -> str | None:
 
 
 def check_size(scope: str | None, size: int) -> None:
-    """Raises EncryptionRefused if a blob is too large for a scope."""
+    """Check that a blob is small enough for an encryption scope. Raises EncryptionRefused."""
     if scope is not None and size > LARGEST_MIB << 20:
         raise EncryptionRefused(
             f"An object with an encryption scope can have at most {LARGEST_MIB:,} MiB. For larger objects, "

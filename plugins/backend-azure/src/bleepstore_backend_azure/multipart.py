@@ -159,7 +159,7 @@ class AzureAssembly(AzureStaged):
         return self.publish_private(expect)
 
     def _look(self, expect: str) -> None:
-        """Raise TokenMismatch before the commit deletes the other parts."""
+        """Check the token before the commit deletes the other parts. Raises TokenMismatch."""
         properties = self.backend.look(self.blob_name)
         found = token_of(properties.etag) if properties is not None else ""
         if found != expect:

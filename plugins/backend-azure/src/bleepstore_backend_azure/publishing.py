@@ -149,7 +149,7 @@ def is_dropped(found: BlobProperties) -> bool:
 
 
 def remove(private: BlobClient) -> None:
-    """:func:`drop` a staged blob. If that fails, upkeep deletes it later."""
+    """Delete a staged blob with :func:`drop`. If that fails, upkeep deletes it later."""
     try:
         drop(private)
     except HttpResponseError as error:

@@ -33,7 +33,7 @@ class AzureSettings:
 
     @property
     def connect_timeout(self) -> int:
-        """Seconds. The HTTP library also applies it while it sends a body."""
+        """The seconds to wait for a connection. The HTTP library also applies them while it sends a body."""
         return 3
 
 
@@ -52,5 +52,8 @@ class AzureBackupSettings(AzureSettings):
 
     @property
     def connect_timeout(self) -> int:
-        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        """The seconds to wait for a connection.
+
+        Parallel uploads on a slow uplink stall each other for many seconds.
+        """
         return self.timeout

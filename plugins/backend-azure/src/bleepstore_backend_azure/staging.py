@@ -44,7 +44,7 @@ class AzureStaged(ThreadedStaged[AzureContainer]):
         self.reported_encryption = encryption_of(None)  # Copy Blob reports no scope
 
     def check_blocks(self, count: int) -> None:
-        """Raises Unsupported if a blob cannot have this number of blocks."""
+        """Check that a blob can have this number of blocks. Raises Unsupported."""
         if count > MAX_BLOCKS:
             setting = f"{self.backend.section_name}.block_mib"
             raise Unsupported(f"{self.blob_name}: needs more than {MAX_BLOCKS} blocks; increase {setting}")

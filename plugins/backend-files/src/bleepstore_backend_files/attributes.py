@@ -100,7 +100,7 @@ def describe(file: int, target: Target) -> None:
 
 
 def parse(value: bytes | None) -> Description | None:
-    """An invalid attribute is ignored: any program can write one."""
+    """Decode an attribute. Returns ``None`` if it is missing or invalid: any program can write one."""
     if value is not None and len(value) <= MAX_SIZE:
         with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
             fields = json.loads(value)

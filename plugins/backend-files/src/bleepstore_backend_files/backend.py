@@ -61,7 +61,7 @@ class FilesBackend(WatchedBackend):
     any_token = ANY
 
     def __init__(self, section: FolderSettings, directory: Path | None = None) -> None:
-        """``directory``: the data directory, in which the backend records the folders that it has seen."""
+        """Create a backend, which records the folders that it has seen in the data ``directory``."""
         served = section if isinstance(section, FilesSettings) else FilesSettings(path=section.path)
         root = Root(section.path.absolute(), served.as_bucket, served.exclude)
         self.folder = Folder(root, directory, read_only=section.read_only)
@@ -112,7 +112,7 @@ class FilesBackend(WatchedBackend):
             return ()
 
     async def abandoned(self) -> Iterable[str]:
-        """No metadata names a draft, so this removes abandoned ones itself."""
+        """Remove abandoned drafts. It returns no names, because no metadata refers to a draft."""
         if not self.read_only:
             await self.calls.run(self.place, self._remove_abandoned)
         return ()

@@ -119,7 +119,7 @@ class FilesBackupTarget(FilesBackend, BatchReads, FolderTarget):
 
 
 def _read_file(walk: Walk, name: str, limit: int) -> bytes | None:
-    """Only a regular file is opened, because opening a device can have effects."""
+    # Only a regular file is opened, because opening a device can have effects.
     status = walk.look(name)
     if status is None or not stat.S_ISREG(status.st_mode) or status.st_size > limit:
         return None
@@ -131,7 +131,10 @@ def _read_file(walk: Walk, name: str, limit: int) -> bytes | None:
 
 
 def _take_free_name(walk: Walk, draft: Draft, name: str) -> bool:
-    """Returns ``False`` if the name is taken, or if the folder was removed or is on another mount."""
+    """Give a draft its name without replacing a file.
+
+    Returns ``False`` if the name is taken, or if the folder was removed or is on another mount.
+    """
     try:
         try:
             os.link(draft.name, name, src_dir_fd=draft.folder, dst_dir_fd=walk.folder, follow_symlinks=False)

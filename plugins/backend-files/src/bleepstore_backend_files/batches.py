@@ -25,7 +25,10 @@ LISTED_PER_FILE = 3
 
 
 def stat_many(folder: Folder, names: Iterable[str], hashed: int) -> dict[str, UpstreamObject | None]:
-    """Leaves out each file that causes an error or changes. A single ``stat`` then reports the cause."""
+    """Look up many files.
+
+    A file that causes an error or changes is left out. A single ``stat`` then reports the cause.
+    """
     states: dict[str, UpstreamObject | None] = {}
     for parents, files in groupby(((path_of(name), name) for name in names), key=lambda file: file[0][:-1]):
         with contextlib.suppress(OSError, StorageFault), opened(folder.root, parents) as walk:
@@ -39,7 +42,7 @@ def stat_many(folder: Folder, names: Iterable[str], hashed: int) -> dict[str, Up
 def _states(
     folder: Folder, walk: Walk, lasts: dict[str, str], hashed: int
 ) -> dict[str, UpstreamObject | None]:
-    """``lasts`` has the last segment of each name."""
+    """Look up files in one folder. ``lasts`` has the last segment of each name."""
     states: dict[str, UpstreamObject | None] = {}
     with os.scandir(walk.folder) as entries:  # a listing proves a spelling with less work than a lookup
         spelled = {entry.name for entry in islice(entries, LISTED_PER_FILE * (len(lasts) - 1))}
@@ -62,7 +65,7 @@ def _states(
 
 
 def _open(walk: Walk, last: str, *, is_owner: bool) -> int:
-    """A new atime would make the file system write each inode. Only the owner may prevent it: see open(2)."""
+    # A new atime would make the file system write each inode. Only the owner may prevent it: see open(2).
     if is_owner:
         with contextlib.suppress(PermissionError):
             return os.open(last, READING | NO_ATIME, dir_fd=walk.folder)
@@ -70,7 +73,7 @@ def _open(walk: Walk, last: str, *, is_owner: bool) -> int:
 
 
 def _read(folder: Folder, file: int, name: str, status: os.stat_result, hashed: int) -> UpstreamObject | None:
-    """``None`` if the file no longer has ``status``."""
+    """Describe an open file. Returns ``None`` if it no longer has ``status``."""
     value = attributes.read(file, attributes.OBJECT)
     content = os.pread(file, status.st_size, 0) if status.st_size <= hashed else None
     if token_fields(os.fstat(file)) != token_fields(status):

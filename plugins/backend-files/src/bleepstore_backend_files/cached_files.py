@@ -90,7 +90,7 @@ class CachedFiles:
         return self._is_local
 
     def _open(self, blob: Blob, how: bytes) -> int:
-        """Returns -1 after an error."""
+        """Open the file of a blob. Returns -1 after an error."""
         segments = path_of(blob.name)
         if not self.is_usable() or self._root.hides_any(segments, caseless=True):
             return -1

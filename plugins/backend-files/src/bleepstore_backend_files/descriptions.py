@@ -19,7 +19,7 @@ OUTDATED = "outdated-attributes"
 
 
 class Descriptions:
-    """``value`` is the attribute of a file, and ``token`` its state."""
+    """Interprets attributes. In the methods, ``value`` is a file's attribute, and ``token`` its state."""
 
     def __init__(self, directory: Path | None) -> None:
         self._folder = None if directory is None else directory / OUTDATED

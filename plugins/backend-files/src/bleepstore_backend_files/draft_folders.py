@@ -30,7 +30,10 @@ log = logging.getLogger("bleepstore.files")
 
 
 class NotPrivate(AccessRefused):
-    """Clients get the text. The note is for the log, and has the path of this machine."""
+    """A folder for drafts is not private.
+
+    Clients get the text. The note is for the log, and has the path of this machine.
+    """
 
     def __init__(self, walk: Walk, cause: str, owner: int) -> None:
         name = readable("/".join((*walk.path, DRAFTS)))
@@ -82,7 +85,7 @@ def opened_drafts(root: Root, place: Segments, *, create: bool = False) -> Itera
 
 
 def _open(walk: Walk, *, create: bool) -> int | None:
-    """An empty folder that is not private is replaced, which loses nothing."""
+    """Open the folder for drafts. An empty folder that is not private is replaced, which loses nothing."""
     for attempt in range(5):
         is_new = create and attempt > 0 and _make(walk)
         try:

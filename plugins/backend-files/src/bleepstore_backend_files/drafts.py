@@ -205,7 +205,10 @@ def remove_stray(root: Root, path: Segments, active: set[str]) -> None:
 
 
 def remove_if_abandoned(folder: int, name: str, active: Collection[str] = ()) -> bool:
-    """``active``: the ids of the drafts of this process. Returns whether the draft was removed."""
+    """Remove a draft that no process is writing, and return whether it was removed.
+
+    ``active`` has the ids of the drafts of this process.
+    """
     found = os.stat(name, dir_fd=folder, follow_symlinks=False)
     age = time.time() - found.st_ctime
     if name.removeprefix(STRAY) in active or age <= GRACE or not stat.S_ISREG(found.st_mode):

@@ -29,7 +29,7 @@ class Exclusion:
     """Patterns for one segment of a path, with the wildcards of a shell."""
 
     def __init__(self, entries: Sequence[str] = ()) -> None:
-        """``entries``: the setting. A name is compared in its composed form, as people type it."""
+        """Compile the entries of the setting. A name is compared in its composed form, as people type it."""
         entries = [unicodedata.normalize("NFC", entry) for entry in entries]
         lifted = _any_of(_expression(entry[1:]) for entry in entries if entry.startswith(LIFT))
         added = _any_of(_expression(entry) for entry in entries if not entry.startswith(LIFT))
@@ -54,7 +54,7 @@ class Exclusion:
 
 
 def _expression(pattern: str) -> str:
-    """A name with brackets also matches itself."""
+    """The regular expression for a pattern. A name with brackets also matches itself."""
     return fnmatch.translate(pattern) + (rf"|{re.escape(pattern)}\Z" if "[" in pattern else "")
 
 

@@ -20,7 +20,10 @@ _function = getattr(ctypes.CDLL(None, use_errno=True), FUNCTION, None)
 
 
 def rename_exclusively(old_folder: int, old: str, new_folder: int, new: str) -> None:
-    """Raises FileExistsError if the new name exists. A crash may leave the file with both names."""
+    """Rename a file without replacing another.
+
+    Raises FileExistsError if the new name exists. A crash may leave the file with both names.
+    """
     if _rename_with_flag(old_folder, old, new_folder, new) or _link_and_unlink(
         old_folder, old, new_folder, new
     ):

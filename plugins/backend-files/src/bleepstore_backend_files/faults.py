@@ -34,7 +34,7 @@ FAULTS: Mapping[int | None, type[StorageFault]] = {
 
 @contextlib.contextmanager
 def faults(what: str) -> Iterator[None]:
-    """Surrounds each call in a thread. Clients may see the text, so it has no path of this machine."""
+    """Turn an OSError in a thread into a StorageFault. Clients may see its text, so it has no local path."""
     try:
         yield
     except OSError as error:
@@ -43,7 +43,10 @@ def faults(what: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def after_change(what: str) -> Iterator[None]:
-    """Surrounds the calls after a change. Other faults would tell the core that nothing has changed."""
+    """Turn an OSError after a change into BackendFailed.
+
+    Other faults would tell the core that nothing has changed.
+    """
     try:
         yield
     except OSError as error:

@@ -26,7 +26,7 @@ from bleepstore_backend_files.tree import NOT_THERE, Walk, opened
 
 
 class Folder:
-    """It is opened by its path for each call, so that a new mount there is seen."""
+    """The served folder. It is opened by its path for each call, so that a new mount there is seen."""
 
     def __init__(self, root: Root, directory: Path | None, *, read_only: bool) -> None:
         self.root = root
@@ -45,7 +45,7 @@ class Folder:
             return self._locks.setdefault(bucket, threading.Lock())
 
     def allow_change(self, path: Segments) -> None:
-        """Raises ReadOnly and NotMounted."""
+        """Check that a path may be changed, and hold the server's lock. Raises ReadOnly and NotMounted."""
         if self.read_only:
             raise ReadOnly("the folder is served read-only")
         self.mounts.require(path)
@@ -142,7 +142,10 @@ def upstream_object(
 
 
 def _attribute(walk: Walk, name: str) -> bytes | None:
-    """A file that the server may not read has none, and can still be listed and replaced."""
+    """Read the attribute of a file.
+
+    A file that the server may not read has none, and can still be listed and replaced.
+    """
     try:
         return attributes.read_at(walk.folder, name, attributes.OBJECT)
     except OSError as error:

@@ -32,7 +32,7 @@ _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]*")
 
 
 class FolderIdentity:
-    """All methods block."""
+    """Checks that the served folder is the recorded one. All methods block."""
 
     def __init__(self, root: Root, record: Record) -> None:
         self._root = root
@@ -84,7 +84,7 @@ class FolderIdentity:
         return None
 
     def _has_lost_buckets(self) -> bool:
-        """A record of release 0.5 has only the inodes of the buckets with files."""
+        # A record of release 0.5 has only the inodes of the buckets with files.
         buckets = self._record.folders()
         for name, known in buckets.items():
             with contextlib.suppress(OSError):
@@ -108,7 +108,8 @@ def _existing(
 
 
 def _has_sample(files: Iterable[tuple[str, list[int]]], sample: Sample) -> bool:
-    """One name proves nothing, because a job may have written its usual file below the mount point."""
+    """Whether more than half of the sample exists, or one file of it with its size and date."""
+    # One name proves nothing, because a job may have written its usual file below the mount point.
     return any(
         number > len(sample) / 2 or is_copy_of((sample[path][0], sample[path][1]), (size, mtime))
         for number, (path, (size, mtime)) in enumerate(files, 1)
@@ -116,12 +117,13 @@ def _has_sample(files: Iterable[tuple[str, list[int]]], sample: Sample) -> bool:
 
 
 def _is_visible(sample: Sample) -> bool:
-    """``rm *`` leaves names with a leading dot, so a sample has them only if there are no others."""
+    """Whether a sample consists of files that are not hidden."""
+    # `rm *` leaves names with a leading dot, so a sample has them only if there are no others.
     return bool(sample) and "/." not in f"/{next(iter(sample))}"
 
 
 def _renewed(walk: Walk, kept: Sample, *, is_complete: bool) -> Sample:
-    """A sample that still has all its files changes only to grow."""
+    """The next sample. A sample that still has all its files changes only to grow."""
     if not (is_complete and _is_visible(kept)):
         return _search(walk, hidden=False) or _search(walk, hidden=True)
     if len(kept) < SAMPLE_SIZE:
@@ -194,7 +196,7 @@ def _entries(walk: Walk, *, hidden: bool) -> Generator[os.DirEntry[str], None, N
 
 
 def _enter_next(walk: Walk, names: list[str]) -> bool:
-    """Folders that the server may not read are left out."""
+    """Enter the next folder in ``names`` that the server may read. Returns whether there was one."""
     while names:
         name = names.pop()
         with contextlib.suppress(PermissionError):

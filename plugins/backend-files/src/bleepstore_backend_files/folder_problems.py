@@ -14,7 +14,7 @@ from bleepstore_backend_files.names import readable
 
 
 def find(folder: Folder) -> list[Problem]:
-    """Blocks."""
+    """Find the problems of a served folder. This call blocks."""
     try:
         folder.mounts.require()
         folder.mounts.hold_lock(again=True)
@@ -50,7 +50,7 @@ def find(folder: Folder) -> list[Problem]:
 
 
 def _is_mounted_read_only(folder: Folder, places: list[str]) -> bool:
-    """The user may have chosen to mount only some folders writable."""
+    # The user may have chosen to mount only some folders writable.
     try:
         paths = (folder.root.path, *(folder.root / place for place in places))
         return all(os.statvfs(path).f_flag & os.ST_RDONLY for path in paths)

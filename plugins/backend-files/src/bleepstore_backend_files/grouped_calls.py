@@ -19,7 +19,10 @@ _Work: TypeAlias = Callable[[list[_Item]], Sequence[_Result | Exception]]
 
 
 class GroupedCalls:
-    """Each function has at most one running call for each folder and account. Use it on the event loop."""
+    """Runs one call in a thread for several waiting items.
+
+    Each function has at most one running call for each folder and account. Use it on the event loop.
+    """
 
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
@@ -27,7 +30,10 @@ class GroupedCalls:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def run(self, work: _Work[_Item, _Result], folder: Segments, item: _Item) -> asyncio.Future[_Result]:
-        """``work`` runs in a thread, and returns a result or an error for each item. Shield the future."""
+        """Add an item to the next call of ``work`` for a folder. Shield the returned future.
+
+        ``work`` runs in a thread, and returns a result or an error for each item.
+        """
         key = (work, ACCOUNT.get(), *folder)
         future = asyncio.get_running_loop().create_future()
         if key not in self._waiting:

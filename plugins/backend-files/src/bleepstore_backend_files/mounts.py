@@ -38,7 +38,7 @@ log = logging.getLogger("bleepstore.files")
 
 
 class Mounts:
-    """All methods block."""
+    """Checks that the served folder and the folders in it are mounted. All methods block."""
 
     def __init__(self, root: Root, directory: Path | None, *, read_only: bool) -> None:
         self._root = root
@@ -104,7 +104,10 @@ class Mounts:
         self._record.update({}, **self._settings())
 
     def hold_lock(self, *, again: bool = False) -> None:
-        """Call it after :meth:`require`. Raises NotMounted, and ReadOnly if another server has the folder."""
+        """Take or keep the server's lock.
+
+        Call it after :meth:`require`. Raises NotMounted, and ReadOnly if another server has the folder.
+        """
         if self._lock is not None:
             self._lock.hold(again=again)
 
@@ -114,7 +117,8 @@ class Mounts:
             self._lock.release(for_good=True)
 
     def _is_free(self) -> bool:
-        """A command keeps no lock until it changes a file, so that it does not block a server."""
+        """Whether no other server has the folder."""
+        # A command keeps no lock until it changes a file, so that it does not block a server.
         if self._lock is not None:
             try:
                 self._lock.hold(create=False)
@@ -177,7 +181,7 @@ class Mounts:
     # --- checks -------------------------------------------------------------------------------------------
 
     def require(self, path: Segments = ()) -> None:
-        """Raises NotMounted if the served folder, or a folder on this path, is not the one that had files."""
+        """Check that the folders from the root to ``path`` are the ones that had files. Raises NotMounted."""
         folders = self._record.folders()
         if loss := self._own_loss():
             if self._lock is not None:
@@ -194,7 +198,7 @@ class Mounts:
         return "is missing"
 
     def _has_mark(self) -> bool:
-        """The mark is read again only if its file has changed."""
+        """Whether the folder has this store's mark. The mark is read again only if its file has changed."""
         if self._store is None:
             return True
         state = self._mark_state()
@@ -207,7 +211,11 @@ class Mounts:
         return False
 
     def _mark_state(self) -> tuple[object, ...] | None:
-        """``None``: the mark is missing or behind a link, or is so new that an edit could keep its dates."""
+        """A value that changes with the mark's file.
+
+        It is ``None`` if the mark is missing or behind a link, or is so new that an edit could keep its
+        dates.
+        """
         with contextlib.suppress(OSError):
             folder = self._mark_folder.lstat()
             mark = self._mark.lstat()
@@ -227,7 +235,7 @@ class Mounts:
                 raise NotMounted(f"{self._root / name} {loss}")
 
     def require_any_folder(self) -> None:
-        """Raises NotMounted if a served folder without a mark has lost all its buckets."""
+        """Check that a served folder without a mark has not lost all its buckets. Raises NotMounted."""
         if self._store is None and self._record.folders() and not any(self._root.path.iterdir()):
             raise NotMounted(f"{self._root} is empty, as if it were not mounted")
 
@@ -275,7 +283,7 @@ class Mounts:
         return None
 
     def _is_served_folder(self, walk: Walk) -> bool:
-        """:class:`FolderIdentity` compares inode and mount of the served folder, even if it is the bucket."""
+        # `FolderIdentity` compares inode and mount of the served folder, even if it is the bucket.
         return self._root.bucket is not None and len(walk.path) == 1
 
     # --- the record -----------------------------------------------------------------------------------------

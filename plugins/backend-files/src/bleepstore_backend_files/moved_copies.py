@@ -21,7 +21,7 @@ from bleepstore_backend_files.writing import Backend, ObjectWrite, pieces_of
 
 
 class MovedCopy(ObjectWrite):
-    """It has the dates, permissions and attributes of the source, as far as the file system allows."""
+    """A copy with the dates, permissions and attributes of its source, as far as the file system allows."""
 
     def __init__(self, backend: Backend, source: Blob, name: str) -> None:
         bucket, _, key = name.partition("/")
@@ -31,7 +31,7 @@ class MovedCopy(ObjectWrite):
         self._token = source.token or ""
 
     def place(self) -> Segments:
-        """Refuses a source that the server cannot remove, before the copy replaces a file."""
+        # Refuse a source that the server cannot remove now, before the copy replaces a file.
         with opened(self.folder.root, self._old[:-1]) as origin:
             found = source_file(self.folder, origin, self._old, self._token)
             assert origin is not None

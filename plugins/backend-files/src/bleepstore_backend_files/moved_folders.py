@@ -58,7 +58,7 @@ def _copy_permissions(model: int, folder: int) -> None:
 async def remove_empty(
     calls: Calls, folder: Folder, name: str, allows: Callable[[str], Awaitable[bool]], moved_to: str | None
 ) -> Sequence[str]:
-    """See ``WatchedBackend.remove_empty_folders``."""
+    """Remove empty folders. See ``WatchedBackend.remove_empty_folders``."""
     if (top := _folder_of(name)) is None or len(top) == 1:
         return ()
     destination = None if moved_to is None else _folder_of(moved_to)

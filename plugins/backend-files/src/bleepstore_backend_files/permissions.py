@@ -19,7 +19,10 @@ NFS_ACL = "system.nfs4_acl"
 
 
 def current_umask() -> int:
-    """Linux shows it. Elsewhere, other threads create private files for a moment."""
+    """The umask of the process.
+
+    Linux shows it. Elsewhere, other threads create private files for a moment.
+    """
     with contextlib.suppress(OSError, IndexError):
         return int(Path("/proc/self/status").read_bytes().split(b"\nUmask:")[1].split()[0], 8)
     umask = os.umask(0o077)
@@ -64,7 +67,7 @@ def as_replaced_file(draft: int, folder: int, name: str, old: os.stat_result) ->
 
 
 def _set_owner(draft: int, user: int, group: int) -> None:
-    """The server may be allowed to set only one of the two."""
+    # These are two calls, because the server may be allowed to set only one of the two.
     found = os.fstat(draft)
     if user != found.st_uid:
         with contextlib.suppress(OSError):

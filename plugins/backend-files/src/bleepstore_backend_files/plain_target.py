@@ -52,7 +52,10 @@ _NAME_SURROGATE = 0x20000000
 
 
 class PlainTarget(NativeBackend):
-    """It follows no link below the folder, because other people may have written there."""
+    """A backup target in a folder.
+
+    It follows no link below the folder, because other people may have written there.
+    """
 
     capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
 
@@ -61,7 +64,7 @@ class PlainTarget(NativeBackend):
         self.calls = Calls("files", THREADS, faults)
 
     def path(self, name: str) -> Path:
-        """Raises Unsupported, OSError."""
+        """The path of a file, which must not be behind a link. Raises Unsupported, OSError."""
         path = self._folder
         for segment in name.split("/"):
             path /= segment
@@ -124,7 +127,7 @@ class PlainTarget(NativeBackend):
         return await self.calls.run(name, self.describe, name)
 
     def describe(self, name: str) -> UpstreamObject | None:
-        """Raises Unsupported, OSError."""
+        """The state of a regular file, or ``None`` if there is none. Raises Unsupported, OSError."""
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             if stat.S_ISREG((status := self.path(name).stat()).st_mode):
                 return _described(name, status)
@@ -212,7 +215,7 @@ class _Write(NativeStaged):
         return
 
     async def discard(self) -> None:
-        """A file that has its name is complete, and stays."""
+        """Remove the draft. A file that has its name is complete, and stays."""
         with contextlib.suppress(StorageFault):
             await self._target.calls.finish(self.name, self._remove)
 

@@ -57,7 +57,7 @@ class FilesPlugin:
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
-        """Commands do not call this hook, so they keep the settings that the last server recorded."""
+        # Commands do not call this hook, so they keep the settings that the last server recorded.
         if services.settings.storage.backend == self.name:
             from bleepstore_backend_files.backend import FilesBackend
 

@@ -66,7 +66,10 @@ class OpenFile:
         return piece
 
     def _is_unchanged(self, descriptor: int, *, first: bool) -> bool:
-        """Each change that touches no byte explains only one new ctime."""
+        """Whether the open file still has the same bytes.
+
+        Each change that touches no byte explains only one new ctime.
+        """
         for pause in (0, PAUSE):  # a call sets the ctime and the other fields one after the other
             if pause:
                 time.sleep(pause)
@@ -87,7 +90,7 @@ class OpenFile:
         return False
 
     def close(self) -> None:
-        """Idempotent. No thread may be reading."""
+        """Close the file. Idempotent. No thread may be reading."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             os.close(descriptor)
@@ -108,7 +111,7 @@ class FileReader(BlobReader):
     """Gets the first piece from the call that opened the file, so a small object needs only that call."""
 
     def __init__(self, calls: Calls, name: str, file: OpenFile | None, first: bytes) -> None:
-        """If ``file`` is ``None``, ``first`` is the whole span."""
+        """Create a reader. If ``file`` is ``None``, ``first`` is the whole span."""
         self._calls = calls
         self._name = name
         self._file = file

@@ -42,7 +42,10 @@ class Identity(NamedTuple):
 
 
 class Record:
-    """All methods block. Each process has an instance, and they share the file."""
+    """The record of the served folder in the data directory.
+
+    All methods block. Each process has an instance, and they share the file.
+    """
 
     def __init__(self, directory: Path | None) -> None:
         self._file = None if directory is None else directory / RECORD
@@ -70,7 +73,7 @@ class Record:
         return self._mounts
 
     def current_identity(self) -> Identity | None:
-        """``None``: the record is new, or is from release 0.5."""
+        """The recorded identity, or ``None`` if the record is new or from release 0.5."""
         self._load()
         return self.identity
 
@@ -91,7 +94,10 @@ class Record:
         return {entry for entry in map(str, entries) if not entry.startswith(LIFT)}
 
     def update(self, folders: Mapping[str, Known | None], **fields: Any) -> None:
-        """``None`` forgets a folder. If the disk is full, each later call tries again to write the file."""
+        """Change the record. The value ``None`` forgets a folder.
+
+        If the disk is full, each later call tries again to write the file.
+        """
         with self._lock:
             self._load()
             self._new_folders |= {

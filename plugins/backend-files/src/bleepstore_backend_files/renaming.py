@@ -33,7 +33,7 @@ log = logging.getLogger("bleepstore.files")
 
 
 def rename(folder: Folder, source: Blob, name: str, expect: str) -> Blob | None:
-    """See ``WatchedBackend.rename``."""
+    """Rename the file of an object. See ``WatchedBackend.rename``."""
     old = path_of(source.name)
     new = path_of(name)
     folder.allow_change(old[:-1])
@@ -72,7 +72,7 @@ class _Move:
         *self._folders, self._last = path_of(name)
 
     def run(self) -> str:
-        """Returns the new token."""
+        """Rename the file, and return its new token."""
         folder = self._folder
         for _ in range(ATTEMPTS):
             with opened(folder.root, self._old[:-1]) as origin, Walk(folder.root) as walk:
@@ -98,7 +98,7 @@ class _Move:
         raise Unavailable(f"{self._name}: its folder keeps changing, or the file system refuses this name")
 
     def _attempt(self, origin: Walk, walk: Walk) -> tuple[os.stat_result, os.stat_result | None]:
-        """Returns the states before and after the rename. FileNotFoundError: try again."""
+        """Rename once, and return the states before and after. Try again after a FileNotFoundError."""
         folder = self._folder
         walk.enter(self._folders)
         walk.require_names((*self._folders[len(walk.path) :], self._last))

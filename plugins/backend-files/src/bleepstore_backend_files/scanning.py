@@ -68,7 +68,7 @@ def top_entries(root: Root) -> list[str | Skipped]:
 
 
 class Page(list[Seen | Skipped]):
-    """It may be empty, if the walk has found only folders."""
+    """A page of a scan. It may be empty, if the walk has found only folders."""
 
     folders = 0
 
@@ -98,7 +98,10 @@ class Scan:
     """
 
     def __init__(self, root: Root, mounts: Mounts, bucket: str, prefix: str = "") -> None:
-        """Only folders that can have keys with ``prefix`` are entered. Other keys are not filtered."""
+        """Prepare the scan of a bucket.
+
+        Only folders that can have keys with ``prefix`` are entered. Other keys are not filtered.
+        """
         self._root = root
         self._mounts = mounts
         self._bucket = bucket
@@ -110,7 +113,10 @@ class Scan:
         self._found = self._all()
 
     def next_page(self) -> Page | None:
-        """Blocks. Returns ``None`` at the end. Raises NotMounted, and OSError for the whole bucket."""
+        """Read the next page, or return ``None`` at the end.
+
+        This call blocks. Raises NotMounted, and OSError for the whole bucket.
+        """
         self._page = page = Page()
         self._mount_points = set(self._mounts.mounts_in(self._bucket))
         try:
@@ -125,7 +131,7 @@ class Scan:
         return page if page or page.folders else None
 
     def _all(self) -> Iterator[Seen | Skipped | None]:
-        """``None`` stands for a step without a result."""
+        """Yield all entries of the bucket. ``None`` stands for a step without a result."""
         self._mounts.require((self._bucket,))
         escaped = []
         for found in self._tree((ESCAPED,), MAX_ESCAPED):
@@ -149,7 +155,7 @@ class Scan:
         return found._replace(key=key)
 
     def _tree(self, top: Segments, longest: int) -> Iterator[Seen | Skipped | None]:
-        """Uses a stack, because folders can be nested more deeply than generators."""
+        # This uses a stack, because folders can be nested more deeply than generators.
         begin = "".join(f"{name}/" for name in top)
         try:
             self._begin(top, begin)
@@ -226,7 +232,7 @@ class Scan:
         return Skipped("unreadable", f"{self._bucket}/{begin}", cause_of(error))
 
     def entry(self, walk: Walk, begin: str, name: str, longest: int) -> Seen | Skipped | str | None:
-        """The result is the name itself if it is a folder to enter."""
+        """Examine one name in a folder. The result is the name itself if it is a folder to enter."""
         key = begin + name
         if not key or name.startswith(OURS):
             if STRAY_NAME.fullmatch(name):
@@ -257,7 +263,7 @@ class Scan:
 
 
 def _may_read(walk: Walk, name: str) -> bool:
-    """A file that was just removed does not count as unreadable."""
+    # A file that was just removed does not count as unreadable.
     return os.access(name, os.R_OK, dir_fd=walk.folder, effective_ids=True) or walk.look(name) is None
 
 

@@ -39,7 +39,7 @@ log = logging.getLogger("bleepstore.files")
 
 
 class ServerLock:
-    """All methods block."""
+    """The lock that admits one writable server to a folder. All methods block."""
 
     def __init__(self, root: Root, directory: Path, require_mount: Callable[[], None]) -> None:
         self._root = root
@@ -71,7 +71,7 @@ class ServerLock:
                     raise
 
     def release(self, *, for_good: bool = False) -> None:
-        """Idempotent."""
+        """Release the lock. Idempotent."""
         self._is_closed |= for_good
         if self._mutex.acquire(blocking=False):  # a thread that has it may wait for a drive that hangs
             try:
@@ -86,7 +86,7 @@ class ServerLock:
                 os.close(self._files.pop())
 
     def _take(self, *, may_create: bool) -> None:
-        """A server that cannot write next to the mark has its lock in a bucket, so look there first."""
+        # A server that cannot write next to the mark has its lock in a bucket, so look there first.
         self._held = self._root.path, self._root.path.stat()
         cause = None
         for create in (False, True) if may_create else (False,):
@@ -106,7 +106,10 @@ class ServerLock:
             self._warn(cause)
 
     def _places(self) -> Iterator[str | None]:
-        """``None`` is the folder of the mark, and the others are buckets."""
+        """Yield the places for the lock file.
+
+        ``None`` is the folder of the mark, and the others are buckets.
+        """
         yield None
         if self._root.bucket is not None:
             yield self._root.bucket
@@ -161,7 +164,8 @@ class ServerLock:
         )
 
     def _open(self, folder: int, path: Path) -> int:
-        """In Docker Desktop for Mac, a lock on the descriptor that created the file has no effect."""
+        """Create the lock file if it is missing, and open it again."""
+        # In Docker Desktop for Mac, a lock on the descriptor that created the file has no effect.
         with contextlib.suppress(FileExistsError):
             file = os.open(LOCK, _OPEN | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=folder)
             _give_to_writers(file, self._root.path.stat())
@@ -179,7 +183,7 @@ class ServerLock:
         return file
 
     def _flock(self, file: int, *, shared: bool) -> bool:
-        """A file system without locks grants all of them."""
+        """Try to lock a file. On a file system without locks, this warns and succeeds."""
         try:
             return lock(file, shared=shared, strict=True)
         except PermissionError:  # SMB answers EACCES
@@ -214,7 +218,7 @@ def _give_to_writers(file: int, folder: os.stat_result) -> None:
 
 
 def _write(file: int, text: str) -> None:
-    """A server with a full disk must start."""
+    """Replace the lock file's content. Write errors are ignored: a server with a full disk must start."""
     os.ftruncate(file, 0)
     with contextlib.suppress(OSError):
         os.pwrite(file, os.fsencode(text), 0)

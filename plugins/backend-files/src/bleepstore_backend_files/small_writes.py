@@ -27,7 +27,7 @@ class SmallWrite(ObjectWrite):
     """The body waits in memory until it is complete."""
 
     def __init__(self, backend: Backend, name: str, target: Target, groups: GroupedCalls | None) -> None:
-        """The write shares nothing if ``groups`` is ``None``."""
+        """Prepare a write. Without ``groups``, it shares no calls with other writes."""
         super().__init__(backend, name, target)
         self._groups = None if self.folder.has_branches else groups
         self._body = bytearray()
@@ -71,7 +71,10 @@ class SmallWrite(ObjectWrite):
 
     @staticmethod
     def _draft_all(writes: list[SmallWrite]) -> list[str | StorageFault | None]:
-        """Returns the fingerprints. ``None``: the write still needs :meth:`seal_blocking`."""
+        """Write the drafts of a group, and return the fingerprint or fault of each.
+
+        A write whose result is ``None`` still needs :meth:`seal_blocking`.
+        """
         first = writes[0]
         if len(writes) == 1:
             with first._keeping_fault():
@@ -107,7 +110,10 @@ class SmallWrite(ObjectWrite):
 
     @staticmethod
     def _publish_all(writes: list[SmallWrite]) -> list[str | StorageFault | None]:
-        """Returns the tokens. ``None``: the write still needs :meth:`publish_blocking`."""
+        """Publish the writes of a group, and return the token or fault of each.
+
+        A write whose result is ``None`` still needs :meth:`publish_blocking`.
+        """
         first = writes[0]
         folder = writes[0].folder
         if len(writes) == 1:
@@ -138,7 +144,7 @@ class SmallWrite(ObjectWrite):
 
     @contextlib.contextmanager
     def _keeping_fault(self) -> Iterator[None]:
-        """A fault in the block belongs to this write, and not to its group."""
+        """Store a fault in the block as the result of this write, so that its group continues."""
         try:
             with faults(self.blob_name):
                 yield

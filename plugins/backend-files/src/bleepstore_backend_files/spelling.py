@@ -51,7 +51,8 @@ def _known_names(_state: tuple[int, ...]) -> set[str]:
 
 
 def _may_be_alias(folder: int, name: str) -> bool:
-    """FAT and SMB also have short names such as ``PROGRA~1``, and ignore dots and spaces at the end."""
+    """Whether a name may find a file that is spelled differently."""
+    # FAT and SMB also have short names such as `PROGRA~1`, and ignore dots and spaces at the end.
     if "~" in name or name.endswith((".", " ")) or not name.isprintable():
         return True
     others = {name.swapcase()}

@@ -64,7 +64,7 @@ class Walk:
         return self.root.hides(parents, name) or ignores_case(self.folder)
 
     def require_names(self, path: Segments) -> None:
-        """Raises Unsupported if a path below this folder has a name that is out of reach."""
+        """Check that no name in a path below this folder is out of reach. Raises Unsupported."""
         parents = list(self.path)
         for name in path:
             if self.hides(name, parents):

@@ -35,7 +35,10 @@ def _path_of_part(name: str) -> tuple[Segments, str]:
 
 
 class PartWrite(DraftWrite):
-    """A part has no token, so the core deletes it when the client sends its number again."""
+    """The write of a part.
+
+    A part has no token, so the core deletes it when the client sends its number again.
+    """
 
     def __init__(
         self,

@@ -53,7 +53,10 @@ class _Folder:
 
 
 class Watch(FolderWatch):
-    """No folder stays open between two pages. The private methods block."""
+    """Finds the folders that have changed.
+
+    No folder stays open between two pages. The private methods block.
+    """
 
     def __init__(self, calls: Calls, root: Root, mounts: Mounts, limit: int) -> None:
         self._calls = calls
@@ -67,7 +70,10 @@ class Watch(FolderWatch):
         """The descriptor of the served folder, while a page is read."""
 
     async def changes(self, again: Collection[FolderPart] = ()) -> AsyncIterator[Sequence[FolderPart]]:
-        """Raises NotMounted only for the served folder itself."""
+        """Yield the changed parts of folders, in pages.
+
+        Raises NotMounted only for the served folder itself.
+        """
         steps = self._steps(again)
         has_ended = False
         while not has_ended:
@@ -94,7 +100,7 @@ class Watch(FolderWatch):
             self.processor_time += time.thread_time() - began
 
     def _steps(self, again: Collection[FolderPart]) -> Iterator[FolderPart | None]:
-        """``None`` stands for a step without a result."""
+        """Yield the changed parts of all folders. ``None`` stands for a step without a result."""
         folders = self._folders
         self._queue = deque(self._folders)
         for part in again:
@@ -135,7 +141,10 @@ class Watch(FolderWatch):
         return hash((status.st_dev, status.st_ino, mtime, ctime)), ctime
 
     def _visit(self, path: str, folder: _Folder) -> Iterator[FolderPart]:
-        """A folder that cannot be listed has no parts. Full scans report it."""
+        """Yield the changed parts of one folder.
+
+        A folder that cannot be listed has no parts. Full scans report it.
+        """
         stamp, ctime = self._stamp(path)
         is_settled = abs(time.time() - ctime / 1e9) > (FINE_CLOCK if ctime % 10**9 else COARSEST_CLOCK)
         if stamp != folder.stamp and len(folder.parts) == 1:  # a new file may have the inode of the old one

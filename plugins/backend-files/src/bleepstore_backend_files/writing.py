@@ -269,7 +269,7 @@ class ObjectWrite(DraftWrite):
             _sync_moved_parents(self.folder.root.path, walk)
 
     def _rename(self, walk: Walk, expect: str | None) -> os.stat_result | None:
-        """Returns the state of the draft before the rename. ``None``: call it again."""
+        """Rename the draft, and return its state before that. If the result is ``None``, call it again."""
         has_folders = walk.enter(self._folders[len(walk.path) :])
         old = self._old_file(walk) if has_folders else None
         self.compare(_token(old), expect)
@@ -293,7 +293,7 @@ class ObjectWrite(DraftWrite):
         return written
 
     def compare(self, token: str, expect: str | None) -> None:
-        """Raises a StorageFault if the file with this token must not be replaced."""
+        """Check that the file with this token may be replaced. Raises StorageFault."""
         # A chmod can hide an edit. So it is accepted only after a refusal, when the core has read the file.
         fits = has_same_bytes if self._was_refused else is_state
         if expect not in (None, ANY) and not fits(expect, token):
@@ -335,7 +335,7 @@ class Copy(ObjectWrite):
         self._original = original
 
     def compare(self, token: str, expect: str | None) -> None:
-        """A copy onto itself must not bring back the bytes from before a change."""
+        # A copy onto itself must not bring back the bytes from before a change.
         if self._original.name == self.blob_name and not has_same_bytes(self._original.token, token):
             raise BlobMissing(f"{self.blob_name}: the file has changed during the copy")
         super().compare(token, expect)

@@ -78,7 +78,7 @@ class GcpBackend(GcpBucket):
         return await GcpReader(self, blob, start, length).begin()
 
     async def open_part(self, blob: Blob, start: int, length: int) -> BlobReader:
-        """A part is a private object, which never changes."""
+        # A part is a private object, which never changes.
         return await self.open(blob, start, length)
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
@@ -151,7 +151,7 @@ class GcpBackend(GcpBucket):
     # --- listings ---------------------------------------------------------------------------------------
 
     def first_level(self) -> Iterator[Iterable[str]]:
-        """The SDK collects the folders of all pages in one set, so yield only the new ones."""
+        # The SDK collects the folders of all pages in one set, so yield only the new ones.
         found = self.bucket.list_blobs(
             prefix=self.prefix or None,
             delimiter="/",

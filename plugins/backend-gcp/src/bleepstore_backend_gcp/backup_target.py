@@ -59,7 +59,7 @@ class GcpBackupFile(GcpBody):
         return self._session.token
 
     def remove_blocking(self) -> None:
-        """There is no private object, and an object that another write has published must stay."""
+        # There is no private object, and an object that another write has published must stay.
         GcpStaged.remove_blocking(self)
         self._session.cancel()
 

@@ -52,7 +52,9 @@ class Publication:
         *,
         kms_key: str | None = None,
     ) -> None:
-        """``target`` has the headers and metadata, and ``wanted`` is the fingerprint of the object.
+        """Prepare the publication of an object.
+
+        ``target`` has the headers and metadata, and ``wanted`` is the fingerprint of the object.
 
         Both may be ``None`` for private objects, which no other program writes. ``kms_key`` is the key of
         such an object.

@@ -31,7 +31,7 @@ class GcpSettings:
 
     @property
     def connect_timeout(self) -> int:
-        """Seconds. The HTTP library also applies it while it sends a body."""
+        """The seconds to wait for a connection. The HTTP library also applies them while it sends a body."""
         return 3
 
 
@@ -49,11 +49,14 @@ class GcpBackupSettings(GcpSettings):
     )
 
     def __post_init__(self) -> None:
-        """An attempt that has timed out is retried only if the deadline has not passed."""
+        # An attempt that has timed out is retried only if the deadline has not passed.
         if self.deadline == _DEADLINE:
             object.__setattr__(self, "deadline", max(_DEADLINE, self.timeout + 30))
 
     @property
     def connect_timeout(self) -> int:
-        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        """The seconds to wait for a connection.
+
+        Parallel uploads on a slow uplink stall each other for many seconds.
+        """
         return self.timeout

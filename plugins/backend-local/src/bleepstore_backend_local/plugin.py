@@ -54,7 +54,7 @@ class LocalSettings:
     )
 
     def __post_init__(self) -> None:
-        """Raises ValueError."""
+        """Validate the settings. Raises ValueError."""
         if self.disk_timeout <= 0:
             raise ValueError("disk_timeout: must be longer than 0s")
 
@@ -115,18 +115,24 @@ async def _failing_disks(services: Services) -> Iterable[Problem]:
 
 
 async def _unchecked_disks(services: Services, disks: Sequence[DiskStatus]) -> Sequence[Problem]:
-    """It gets the same ``disks`` as the check for missing ones, so no round is without both problems."""
+    # These are the same `disks` as in the check for missing ones, so no round is without both problems.
     return () if (watch := _disk_watch(services)) is None else await watch.problems(disks)
 
 
 class _WatchHolder:
-    """It is in ``Services.shared``. With ``DiskWatch`` as the key, each store would import that class."""
+    """Holds the watch of the disks.
+
+    It is in ``Services.shared``. With ``DiskWatch`` as the key, each store would import that class.
+    """
 
     watch: DiskWatch | None = None
 
 
 def _disk_watch(services: Services) -> DiskWatch | None:
-    """``None`` if no disk can be rolled back without the database, and in a cluster. Raises StorageFault."""
+    """The watch of the store's disks. Raises StorageFault.
+
+    It is ``None`` in a cluster, and if no disk can be rolled back without the database.
+    """
     from bleepstore_backend_local.backend import LocalBackend
 
     backend: LocalBackend | None = services.shared.get(LocalBackend)
@@ -164,7 +170,7 @@ async def _stamp_at_stop(services: Services) -> None:
 
 
 def _backup_task(context: Context) -> BackupTask | None:
-    """``None`` without ``backup.to``."""
+    """The task for scheduled backups, or ``None`` without ``backup.to``."""
     section = context.settings.sections.get("backup")
     if not isinstance(section, BackupSettings) or not section.to:
         return None
@@ -176,7 +182,7 @@ def _backup_task(context: Context) -> BackupTask | None:
 
 
 def _job_task() -> BackgroundTask:
-    """It runs the jobs of the admin calls for backups, and imports their code when the first one comes."""
+    """The task that runs the backup jobs of admin calls. It imports their code at the first job."""
     from bleepstore.backups.child_command import ChildCommands
 
     commands = ChildCommands()

@@ -134,7 +134,7 @@ class BlobCipher:
 
 
 def split(data: Buffer, size: int) -> list[Buffer]:
-    """Blocks of ``size`` bytes, without a copy. The last one may be shorter."""
+    """Split data into blocks of ``size`` bytes, without a copy. The last one may be shorter."""
     view = memoryview(data)
     return [view[at : at + size] for at in range(0, len(view), size)]
 

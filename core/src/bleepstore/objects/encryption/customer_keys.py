@@ -47,7 +47,7 @@ class CustomerKey:
 
 
 def check_customer_key(encryption: Encryption | None, key: CustomerKey | None) -> None:
-    """Raises S3Error InvalidRequest or AccessDenied unless ``key`` is the one that an object needs."""
+    """Check that ``key`` is the one that an object needs. Raises S3Error InvalidRequest or AccessDenied."""
     if encryption is None or encryption.algorithm != SSE_C:
         if key is not None:
             raise S3Error("InvalidRequest", "The encryption parameters are not applicable to this object.")

@@ -74,7 +74,7 @@ class Keyring:
         clock: Callable[[], int],
         new_id: Callable[[], str],
     ) -> None:
-        """``providers``: functions that build the installed providers. Each is called at its first use."""
+        """Create a keyring. Each function in ``providers`` builds an installed provider at its first use."""
         self.settings = settings
         self._metadata = metadata
         self._builders = providers
@@ -93,7 +93,7 @@ class Keyring:
         """Whether tests may now invent KMS keys. Only a lenient server for tests replaces it."""
 
     async def close(self) -> None:
-        """Idempotent."""
+        """Close the key providers. Idempotent."""
         await self._secrets.close()
         await self._arns.close()
         await self.probes.close()
@@ -162,14 +162,14 @@ class Keyring:
         return self.settings.has_root_key or (last is not None and bool(last.provider))
 
     async def check(self) -> None:
-        """Raise KeyUnavailable if the store needs a root key, or one is configured, and it is not usable."""
+        """Check that the root key is usable, if one is needed or configured. Raises KeyUnavailable."""
         if self.settings.root_key_file or self.settings.root_key:
             self._local.keys()
         await self._wrapper("")
         await self._check_root(await self._metadata.data_keys())
 
     async def check_key(self, key: DataKey) -> None:
-        """Raise KeyUnavailable unless a process that starts now could unwrap this data key."""
+        """Check that a process that starts now could unwrap this data key. Raises KeyUnavailable."""
         await self.unwrap(key)
 
     async def sample_key(self) -> DataKey:
@@ -251,7 +251,7 @@ class Keyring:
             await self._create(kms_key, 1 if newest is None else newest.generation + 1, wrapper)
 
     async def _check_root(self, keys: Sequence[DataKey]) -> None:
-        """Raises KeyUnavailable unless the last data key that a root key has wrapped can be unwrapped."""
+        """Check that the last data key under a root key can be unwrapped. Raises KeyUnavailable."""
         if (last := _last_under_root(keys)) is not None:
             await self.unwrap(last)
 

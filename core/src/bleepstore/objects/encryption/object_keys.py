@@ -20,7 +20,7 @@ class ObjectKeys:
     """The encryption of a store that encrypts its blobs itself."""
 
     def __init__(self, keyring: Keyring, *, disk_encrypts: bool) -> None:
-        """``disk_encrypts``: ``storage.encrypted_at_rest``."""
+        # `disk_encrypts` is the setting `storage.encrypted_at_rest`.
         self.keyring = keyring
         self.encrypts_all = keyring.settings.has_root_key
         """Whether objects are encrypted even if neither request nor bucket names an encryption."""
@@ -30,7 +30,7 @@ class ObjectKeys:
         self._disk_encrypts = disk_encrypts
 
     async def start(self) -> None:
-        """If the setting of the root key was lost, writes must fail instead of storing plain objects."""
+        # If the setting of the root key was lost, writes must fail instead of storing plain objects.
         self.encrypts_all = await self.keyring.has_root_key()
 
     async def choose(self, requested: Encryption | None, bucket: BucketRecord) -> Encryption | None:
@@ -61,7 +61,7 @@ class ObjectKeys:
         )
 
     def check_algorithm(self, algorithm: str) -> None:
-        """Raises S3Error NotImplemented for DSSE-KMS."""
+        """Refuse DSSE-KMS with S3Error NotImplemented, unless the keyring is lenient."""
         if algorithm == DSSE_KMS and not self.keyring.is_lenient():
             message = f"{DSSE_KMS} is not implemented: this server encrypts objects once. Use {SSE_KMS}."
             raise S3Error("NotImplemented", message, Header="x-amz-server-side-encryption")
@@ -81,7 +81,7 @@ class ObjectKeys:
 
 
 def _invented_arn(name: str, bucket: BucketRecord) -> str:
-    """S3 answers with an ARN even if the request has the id of a key. The key behind an alias is unknown."""
+    # S3 answers with an ARN even if the request has the id of a key. The key behind an alias is unknown.
     if name.startswith("arn:"):
         return name
     region = {ANY_REGION: "us-east-1", "EU": "eu-west-1"}.get(bucket.region, bucket.region)

@@ -43,7 +43,7 @@ def new_key() -> str:
 
 
 def parse_key(text: str) -> bytes:
-    """Raises ValueError, whose message does not contain the text."""
+    """Decode a key in hex or base64. Raises ValueError, whose message does not contain the text."""
     match = _KEY.fullmatch(text)
     if match is None or _HEX.fullmatch(match[2] or ""):  # truncated hex can have the length of base64
         raise ValueError(f"expected {KEY_BYTES} bytes as base64 (44 characters) or hex (64 characters)")

@@ -75,7 +75,7 @@ pauses = attempts  # its old name
 
 
 def blob_of(record: ObjectRecord) -> Blob:
-    """Raises BlobMissing if the record has no blob."""
+    """The blob of an object. Raises BlobMissing if the record has none."""
     if record.blob is None:
         raise BlobMissing(record.key)
     return Blob(name=record.blob, size=record.size, token=record.token, modified=record.modified)

@@ -81,7 +81,7 @@ class FolderGateway(Gateway):
     async def _reserve(
         self, reservation: str, fingerprint: str, command: CommitObject | CompleteUpload | DeleteObject
     ) -> Reserved:
-        """If the command has no precondition, the state of the file does not matter."""
+        # If the command has no precondition, the state of the file does not matter.
         expected = await super()._reserve(reservation, fingerprint, command)
         assert isinstance(self.storage, WatchedBackend)
         if self.storage.any_token is None or _has_precondition(command):
@@ -203,7 +203,7 @@ class FolderObjects(GatewayObjects):
     # --- buckets ----------------------------------------------------------------------------------------
 
     async def create_bucket(self, command: CreateBucket) -> BucketRecord:
-        """The row comes first. Otherwise a scan could create it, without the settings of the command."""
+        # Create the row before the folder. Otherwise a scan could create it, without the command's settings.
         if (only := self.folder.only_bucket) not in (None, command.name):
             raise Unsupported(f"this server serves one folder as the bucket {only}, and has no others")
         if await self.folder.has_bucket(command.name):
@@ -227,7 +227,7 @@ class FolderObjects(GatewayObjects):
             await self.folder.create_bucket(bucket.name)
 
     async def delete_bucket(self, bucket: BucketRecord, command: DeleteBucket) -> None:
-        """The folder goes first. Otherwise the bucket would lose its settings if a file is still there."""
+        # Remove the folder before the row. Otherwise the bucket would lose its settings if a file remains.
         if self.is_read_only:
             raise ReadOnly(READ_ONLY)
         if bucket.name == self.folder.only_bucket:
@@ -249,7 +249,7 @@ class FolderObjects(GatewayObjects):
         await super().delete_bucket(bucket, command)
 
     async def _delete_hidden_rows(self, bucket: BucketRecord) -> None:
-        """The folder is gone, so they have no files. No client could delete them."""
+        """Delete the rows of excluded keys, which no client can delete. Their folder is already gone."""
         after = ""
         while page := await self.metadata.upstream_states(bucket, after=after, limit=BATCH):
             after = page[-1][0]

@@ -45,7 +45,11 @@ class Rename:
         """Whether a copy has got the new name."""
 
     async def run(self) -> None:
-        """Raises StorageFault and Refused. SOURCE_CHANGED: a row is stale, or is not the authorized one."""
+        """Rename the file, or copy it if it cannot be renamed.
+
+        Raises StorageFault and Refused. SOURCE_CHANGED means that a row is stale, or is not the authorized
+        one.
+        """
         try:
             found = await self._storage.stat(self._source.name)
             if not await self._attempt((found and found.fingerprint) or "", None):
@@ -54,7 +58,7 @@ class Rename:
             raise Refused(Reason.SOURCE_CHANGED) from fault
 
     async def _copy(self) -> None:
-        """The bytes are copied without an intent, which would expire during a long copy."""
+        # The bytes are copied without an intent, which would expire during a long copy.
         copy = await self._storage.stage_rename(self._source, self._name)
         try:
             await self._attempt(await copy.seal(), copy)
@@ -62,7 +66,7 @@ class Rename:
             await (copy.settle() if self._is_published else discard(copy))
 
     async def _attempt(self, fingerprint: str, copy: NativeStaged | None) -> bool:
-        """Returns ``False`` if the file must be copied."""
+        """Attempt the rename under an intent. Returns ``False`` if the file must be copied."""
         gateway = self._gateway
         command = self._command
         bucket = self._command.bucket

@@ -134,7 +134,7 @@ async def adopt_file(
 
 
 async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
-    """Tags and ACLs are stored only in the row, so they are lost with it."""
+    # Tags and ACLs are stored only in the row, so they are lost with it.
     _, row = await engines.metadata.object(name.partition("/")[0], key)
     return row is not None and (row.properties.tags is not None or row.properties.acl is not None)
 
@@ -142,7 +142,7 @@ async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
 async def _attributes(
     storage: WatchedBackend, found: UpstreamObject, row: ObjectRecord | None, content: _Content
 ) -> Attributes:
-    """Headers and metadata belong to bytes, so those of the row never pass to other bytes."""
+    # Headers and metadata belong to bytes, so those of the row never pass to other bytes.
     headers = found.headers
     metadata = found.metadata
     if row is not None:
@@ -209,7 +209,7 @@ async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
 async def _read(
     engines: Engines, found: UpstreamObject, reading: Reading, limit: int, checksum: Checksum | None = None
 ) -> RunningDigests | None:
-    """``None`` if the file is too large or cannot be read. It is listed all the same."""
+    """Compute the digests of a file. ``None`` if it is too large or unreadable; it is still listed then."""
     if found.size > min(limit, reading.budget):
         return None
     reading.budget -= found.size

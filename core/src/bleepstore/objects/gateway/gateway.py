@@ -106,7 +106,7 @@ class GatewayObjects(ObjectStore):
     keeps_versions = False  # the cloud has only one object for each key
 
     def __init__(self, engines: Engines, *, encrypted_at_rest: bool = False) -> None:
-        """``encrypted_at_rest``: AES256 is accepted, but neither passed to the cloud nor recorded."""
+        # With `encrypted_at_rest`, AES256 is accepted, but neither passed to the cloud nor recorded.
         super().__init__(engines.metadata, engines.storage)
         self._encrypted_at_rest = encrypted_at_rest
         self.gateway = Gateway(engines)
@@ -115,7 +115,7 @@ class GatewayObjects(ObjectStore):
         self._new_id = engines.new_id
 
     async def start(self, *, claim: bool = False) -> None:
-        """Raises StoreMismatch if the objects in the cloud belong to another store."""
+        """Start the backend. Raises StoreMismatch if the objects in the cloud belong to another store."""
         fresh = self.metadata.fresh
         if claim and fresh:  # a store with metadata has claimed its objects before
             await self._upstream.claim(self.metadata.store_id)
@@ -185,7 +185,7 @@ class GatewayObjects(ObjectStore):
         return await self._upstream.stage_part(upload, target.number, self._new_id(), size=size)
 
     async def copy(self, source: ObjectRecord, bucket: BucketRecord, command: CopyObject) -> Committed:
-        """The cloud copies the data itself if it can. Otherwise it passes through this server."""
+        """Copy an object within the cloud if possible, and otherwise through this server."""
         encryption = await self._passed_encryption(bucket, command.properties.attributes.encryption)
         command = with_encryption(command, encryption)
         target = target_of(bucket.name, command.key, command.properties.attributes)
@@ -216,7 +216,7 @@ class GatewayObjects(ObjectStore):
         return await upstream_uploads.put_part(self.gateway, staged, commit)
 
     def copies_unread(self, source: ObjectRecord, target: NewObject | NewPart) -> bool:
-        """With SSE-C on either side, the bytes pass through this server."""
+        # With SSE-C on either side, the bytes pass through this server.
         return target.customer_key is None and not is_sse_c(source.properties.attributes.encryption)
 
     async def _copied(
@@ -293,7 +293,7 @@ class GatewayObjects(ObjectStore):
     async def open(
         self, found: ObjectRecord, start: int, length: int, customer_key: CustomerKey | None = None
     ) -> bytes | BodyStream:
-        """Asks the cloud even if the object is empty, as it may have changed. Verifies complete reads."""
+        """Open an object in the cloud, even an empty one: it may have changed. Whole reads are verified."""
         whole = length == found.size > 0
         checksum = await known_checksum(self.metadata, found) if whole else None
         reader = await self._reader(found, start, length, customer_key)

@@ -118,7 +118,7 @@ class HiddenRows:
     async def list_objects(
         self, bucket: int, *, prefix: str, delimiter: str, after: str, limit: int
     ) -> Listing[ObjectEntry]:
-        """A common prefix is listed only if it has an object that is not hidden."""
+        """List the objects that are not hidden, and the common prefixes that have such an object."""
         if (name := await self._name(bucket)) is None:
             return await self._list_objects(
                 bucket, prefix=prefix, delimiter=delimiter, after=after, limit=limit
@@ -148,7 +148,8 @@ class HiddenRows:
     async def list_uploads(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
     ) -> Listing[UploadRecord]:
-        """An upload can be older than the exclusion. Scans do not see uploads, so any bucket may have one."""
+        """List the uploads that are not hidden."""
+        # An upload can be older than the exclusion. Scans do not see uploads, so any bucket may have one.
         name = await self._stored_name(bucket)
         entries: list[UploadRecord | str] = []
         position = after
@@ -182,7 +183,7 @@ class HiddenRows:
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int
     ) -> Sequence[AgedVersion]:
-        """Only the last page is short."""
+        """Read a page without the hidden versions. Only the last page is short."""
         name, versions = await self._name(bucket), list[AgedVersion]()
         while True:
             page = await self._aged_versions(bucket, prefix=prefix, after=after, limit=limit)
@@ -194,7 +195,7 @@ class HiddenRows:
             after = self._beyond(name, page[-1].key), 0
 
     async def copy_versions(self, bucket: int, file: Path, *, prefix: str = "", older: bool = False) -> bool:
-        """If it returns ``False``, the caller reads listings."""
+        """Copy the versions unless some may be hidden. If it returns ``False``, the caller reads listings."""
         return not self._may_have(bucket) and await self._copy_versions(
             bucket, file, prefix=prefix, older=older
         )

@@ -152,5 +152,5 @@ async def _intended_attributes(
 
 
 def _lower(metadata: Mapping[str, str]) -> dict[str, str]:
-    """Names of user metadata are case-insensitive in S3, and some clouds change their case."""
+    # Names of user metadata are case-insensitive in S3, and some clouds change their case.
     return {name.lower(): value for name, value in metadata.items()}

@@ -43,13 +43,16 @@ class UpstreamBody:
     """A :class:`~bleepstore.objects.body.BodyStream` over one blob."""
 
     def __init__(self, name: str, reader: BlobReader, checksum: Checksum | None = None) -> None:
-        """``checksum`` covers all bytes that ``reader`` yields."""
+        """Wrap a reader. ``checksum`` covers all bytes that ``reader`` yields."""
         self._name = name
         self._reader = reader
         self._checksum = checksum
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        """Raises Damaged after the last piece. The server sends that piece only if no error follows it."""
+        """Yield the pieces, and verify their checksum.
+
+        Raises Damaged after the last piece. The server sends that piece only if no error follows it.
+        """
         checksum = self._checksum
         if checksum is None:
             async for piece in self._reader:
@@ -75,5 +78,5 @@ class UpstreamBody:
             await self.aclose()
 
     async def aclose(self) -> None:
-        """Idempotent."""
+        """Close the reader. Idempotent."""
         await self._reader.close()

@@ -65,7 +65,10 @@ def ended_upload(upload: EndedUpload) -> NativeUpload:
 async def begin(
     gateway: Gateway, bucket: BucketRecord, command: CreateUpload, customer_key: CustomerKey | None = None
 ) -> UploadRecord:
-    """Raises Refused, StorageFault and the errors of the metadata engine."""
+    """Begin an upload in the cloud, and record it.
+
+    Raises Refused, StorageFault and the errors of the metadata engine.
+    """
     name = upstream_name(command.upload)
     target = target_of(bucket.name, command.key, command.properties.attributes, customer_key)
     if target.encryption is None:
@@ -125,7 +128,10 @@ async def complete(
 
 @uninterrupted
 async def abort(gateway: Gateway, bucket: BucketRecord, upload: UploadRecord, command: AbortUpload) -> None:
-    """Raises Refused and the errors of the metadata engine."""
+    """Abort an upload in the metadata, and then in the cloud.
+
+    Raises Refused and the errors of the metadata engine.
+    """
     async for last in attempts():
         try:
             await gateway.engines.metadata.apply(command)

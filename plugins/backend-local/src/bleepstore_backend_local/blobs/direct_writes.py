@@ -30,7 +30,9 @@ class DirectWriter:
     def __init__(
         self, file: int, size: int | None, least: int, buffers: WriteBuffers, on_refusal: Callable[[], None]
     ) -> None:
-        """If the ``size`` of the file is not known, direct writes begin when it reaches ``least`` bytes.
+        """Create the writer for an open file.
+
+        If the ``size`` of the file is not known, direct writes begin when it reaches ``least`` bytes.
 
         ``on_refusal`` is called if the file system refuses them. The file then continues in the page cache.
         """

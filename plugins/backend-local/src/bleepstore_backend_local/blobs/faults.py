@@ -21,9 +21,9 @@ TWO_MOUNTS = (
 
 @contextmanager
 def faults(blob: str, *, absent: type[StorageFault] = BackendFailed) -> Iterator[None]:
-    """Raise a StorageFault if a file operation for ``blob`` raises OSError.
+    """Turn an OSError of a file operation for ``blob`` into a StorageFault.
 
-    ``absent``: the fault for a missing file. It is BlobMissing for reads. For writes it is BackendFailed,
+    ``absent`` is the fault for a missing file. It is BlobMissing for reads. For writes it is BackendFailed,
     because then a folder is missing.
     """
     try:

@@ -116,7 +116,7 @@ class Journal:
         return names
 
     def last_change(self) -> int:
-        """When any process last began or ended a write, in nanoseconds since 1970. Raises OSError."""
+        """The last time that a process began or ended a write, in nanoseconds since 1970. Raises OSError."""
         times = [0]
         for path in _journals(self._folder):
             with contextlib.suppress(FileNotFoundError):

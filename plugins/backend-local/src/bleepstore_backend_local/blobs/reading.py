@@ -151,7 +151,7 @@ class LocalReader(BlobReader):
         return data[start:end]
 
     def _read_ahead(self, at: int) -> None:
-        """If much of the span is left, let the kernel read twice as far ahead as usual (posix_fadvise(2)).
+        """Let the kernel read twice as far ahead as usual, if much of the span is left (posix_fadvise(2)).
 
         ``POSIX_FADV_WILLNEED`` could read further, but it fills small pages, which makes reads much slower.
         """

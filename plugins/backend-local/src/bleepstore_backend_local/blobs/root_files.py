@@ -9,7 +9,7 @@ STORE_ID = "store-id"
 LOCK = "lock"
 DISK_LIST = "disks.json"
 STAMP = "disk-id-stamp"
-"""See ``rollback.stamps``. With this prefix, ``disks add`` of release 0.4 accepts a folder that has it."""
+"""See ``rollbacks.stamps``. With this prefix, ``disks add`` of release 0.4 accepts a folder that has it."""
 STOPPED = Path("status", "disks-stamped")
 """This file, next to the database, is written by a stop that stamped all writes. Opening removes it."""
 ONE_DISK = 1

@@ -43,7 +43,7 @@ def lock_root(root: Path, token: str) -> contextlib.ExitStack:
 
 
 def check_one_mount(root: Path) -> None:
-    """Raises BackendFailed if a finished upload could not be renamed from ``tmp`` to ``blobs``.
+    """Check that a finished upload can be renamed from ``tmp`` to ``blobs``. Raises BackendFailed.
 
     rename(2) compares the mounts before it looks for the file, so the test needs no file and no space.
     """

@@ -44,7 +44,7 @@ class WriteBuffers:
                 self._unused.append(buffer)
 
     def free_when_idle(self) -> None:
-        """Call it on the event loop after each direct write."""
+        """Restart the timer that frees unused buffers. Call it on the event loop after each direct write."""
         if self._timer is not None:
             self._timer.cancel()
         self._timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._unused.clear)

@@ -52,7 +52,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``disks add``. Raises CommandFailed."""
     check_further_disks()
     root = root_of(options)
     folder = options.disk
@@ -77,7 +77,7 @@ def run(options: Namespace) -> int:
 
 @contextlib.contextmanager
 def _handed_over(folder: Path, root: Path) -> Iterator[None]:
-    """If root runs the command, give the new folder to the user of the server, unless it is refused."""
+    """Give the new folder to the server's user if root runs the command, unless the folder is refused."""
     owner = owner_of(root)
     before = folder.stat()
     if os.geteuid() != 0 or owner[0] in (0, before.st_uid):

@@ -65,7 +65,7 @@ def carry_out_addition(root: Path, folder: Path, *, is_node: bool = False) -> Ad
 
 @contextlib.contextmanager
 def _locked_folder(folder: Path) -> Iterator[None]:
-    """Two stores must not both find a folder empty."""
+    # Two stores must not both find a folder empty.
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         with contextlib.suppress(OSError):  # NFS locks only files, and a lock file would make it not empty

@@ -38,7 +38,10 @@ class Addition:
 
 
 def plan_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addition:
-    """Both paths are absolute. Raises FolderRefused, BackendFailed, OSError."""
+    """Decide what adding a folder would change.
+
+    Both paths are absolute. Raises FolderRefused, BackendFailed, OSError.
+    """
     if (listed := intact_list(root)) is not None:
         return _plan(root, folder, listed, is_node=is_node)
     known = known_disks(root)
@@ -95,7 +98,10 @@ def _plan_further(
 def _check_owner(
     root: Path, folder: Path, mark: Mark, listed: Sequence[ListedDisk], *, is_node: bool
 ) -> None:
-    """Raises FolderRefused. The nodes of a cluster have one store id, and often the same paths."""
+    """Check that a marked folder belongs to this store and node.
+
+    Raises FolderRefused. The nodes of a cluster have one store id, and often the same paths.
+    """
     if mark.store != identity(root)[0] or mark.disk == FIRST:
         raise FolderRefused(folder, f"is a disk of another store (in {mark.root}): name an empty folder")
     if has_other_owner(mark, root):
@@ -136,7 +142,10 @@ def _listed_again(disk: ListedDisk) -> tuple[Change, ListedDisk]:
 
 
 def _mark_of(folder: Path) -> Mark | None:
-    """Raises OSError. A damaged mark counts as none: only a listed disk with files gets a new one."""
+    """Read the mark of a folder.
+
+    Raises OSError. A damaged mark counts as none: only a listed disk with files gets a new one.
+    """
     try:
         return in_time(read_mark, folder)
     except ValueError:
@@ -148,7 +157,10 @@ def _mark_of(folder: Path) -> Mark | None:
 
 
 def _is_same(folder: Path, other: Path) -> bool:
-    """Raises TimeoutError, because a disk that hangs may be the same."""
+    """Whether two paths are the same folder.
+
+    Raises TimeoutError, because a disk that hangs may be the same.
+    """
     try:
         return in_time(lambda path: path.samefile(folder), other)
     except TimeoutError as error:

@@ -55,7 +55,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``disks drain``. Raises CommandFailed."""
     check_further_disks()
     with opened_root(options) as root:
         disk = asyncio.run(_begin(options, root))
@@ -155,7 +155,7 @@ class _Content:
 
 
 async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: str) -> None:
-    """Raise CommandFailed unless the other disks can take a disk's files. Raises OSError, DiskMissing."""
+    """Check that the other disks can take a disk's files. Raises CommandFailed, OSError, DiskMissing."""
     targets = [disk for disk in statuses if disk.state == "active" and not disk.fault and disk.path != path]
     capacities = {disk.file_system: _capacity_of(disk, statuses[0]) for disk in targets}
     folders = {disk.root: disk for disk in (disks.first, *disks.further)}

@@ -25,7 +25,7 @@ SHORT_WAIT = 2.0
 
 
 def server_runs(root: Path, *, own_journals: int = 0) -> bool:
-    """A server that starts during the test of its lock would fail. So the journals are tested first."""
+    # A server that starts during the test of its lock would fail. So the journals are tested first.
     if living_processes(root / "journal") <= own_journals:
         return False
     try:

@@ -55,7 +55,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if the user does not confirm. Raises CommandFailed."""
+    """Run ``disks forget``. The exit code is FOUND if the user does not confirm. Raises CommandFailed."""
     check_further_disks()
     with opened_root(options) as root, contextlib.closing(LostObjects()) as lost:
         if (disks := intact_list(root)) is None:

@@ -51,7 +51,7 @@ def forget_if_empty(root: Path, disk_id: str) -> bool:
 
 
 def _is_empty(root: Path, disks: Sequence[ListedDisk], disk: ListedDisk) -> bool:
-    """If the result is True, the disk gets no files any more."""
+    """Whether a disk is present and has no files. If so, it gets no new files from now on."""
     if in_time(has_files, disk.path):
         return False
     if disk.state != "active":

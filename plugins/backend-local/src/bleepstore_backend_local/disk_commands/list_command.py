@@ -24,7 +24,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Raises CommandFailed."""
+    """Run ``disks list``. Raises CommandFailed."""
     with opened_root(options) as root:
         disks = asyncio.run(statuses(root))
     total = {measure.name: int(measure.value) for measure in space_measures(disks)}
@@ -52,14 +52,14 @@ async def statuses(root: Path) -> Sequence[DiskStatus]:
 
 
 def _waiting_drains(root: Path) -> dict[str, str]:
-    """The reasons, by path."""
+    """The reason why each waiting drain waits, by the path of its disk."""
     draining = (disk for disk in read_list(root) if disk.state == "draining")
     reasons = {disk.path or str(root): read_progress(root, disk.id).waiting for disk in draining}
     return {path: reason for path, reason in reasons.items() if reason}
 
 
 def is_missing(disk: DiskStatus) -> bool:
-    """A drained disk has no files, so it may be absent."""
+    # A drained disk has no files, so it may be absent.
     return bool(disk.fault) and disk.state != "drained"
 
 

@@ -36,7 +36,7 @@ class LostObjects:
         )
 
     def add(self, holder: Holder) -> None:
-        """An object with several lost parts counts once."""
+        # An object with several lost parts counts once.
         row = holder.bucket, holder.key, holder.version or "", holder.upload or "", holder.blob
         self._database.execute("INSERT OR IGNORE INTO lost VALUES (?, ?, ?, ?, ?)", row)
 
@@ -57,7 +57,7 @@ class LostObjects:
 
 class LossSearch:
     def __init__(self, services: Services, remaining: Sequence[Path], lost: LostObjects) -> None:
-        """``remaining``: the disks that are present, in the direction in which files move."""
+        """Prepare a search of the ``remaining`` disks: those present, in the order in which files move."""
         self._services = services
         self._remaining = remaining
         self._lost = lost
@@ -127,7 +127,10 @@ class LossSearch:
 
 
 def _lacking(blobs: Sequence[Blob], disk: Path) -> list[Blob]:
-    """Raises OSError: a file that cannot be looked up is not known to be absent."""
+    """The blobs that a disk lacks.
+
+    Raises OSError: a file that cannot be looked up is not known to be absent.
+    """
     absent = []
     for blob in blobs:
         try:

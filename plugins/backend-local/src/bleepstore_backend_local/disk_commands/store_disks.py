@@ -37,7 +37,7 @@ def disk_path(text: str) -> Path:
 
 
 def check_further_disks() -> None:
-    """Raises CommandFailed if a store on this system can have only one disk."""
+    """Check that a store on this system can have several disks. Raises CommandFailed."""
     if reason := system.not_on_windows("stores with several disks"):
         raise CommandFailed(reason)
 
@@ -62,7 +62,7 @@ def root_of(options: Namespace) -> Path:
 
 @contextlib.contextmanager
 def opened_root(options: Namespace) -> Iterator[Path]:
-    """:func:`root_of`. The block runs as the owner of the store, and its faults become CommandFailed."""
+    """Yield ``root_dir``. The block runs as the owner of the store, and its faults become CommandFailed."""
     root = root_of(options)
     TIMEOUT.set(disk_timeout(options.settings))
     with as_owner(root), failures(root), claimed_by_command(root / LOCK):
@@ -71,7 +71,7 @@ def opened_root(options: Namespace) -> Iterator[Path]:
 
 @contextlib.contextmanager
 def failures(where: Path) -> Iterator[None]:
-    """Raise CommandFailed instead of the errors of the backend and of disks."""
+    """Turn the errors of the backend and of disks into CommandFailed."""
     try:
         yield
     except BrokenPipeError:
@@ -95,7 +95,7 @@ def owner_of(root: Path) -> tuple[int, int]:
 
 @contextlib.contextmanager
 def as_owner(root: Path) -> Iterator[None]:
-    """If root runs the command, act as the user of the server, which must be able to read all new files."""
+    """Act as the server's user if root runs the command, because the server must read all new files."""
     user, group = owner_of(root)
     if is_own(root / STORE_ID):
         yield

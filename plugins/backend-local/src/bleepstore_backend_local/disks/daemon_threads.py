@@ -30,7 +30,7 @@ class _DaemonPool(ThreadPoolExecutor):
         self._ignored = Future[Any]()
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
-        """SharedThreads calls it under a lock, and ignores the future. Raises RuntimeError."""
+        """Queue a call. SharedThreads calls it under a lock, and ignores the future. Raises RuntimeError."""
         self._calls.put(partial(fn, *args, **kwargs))
         if self._idle:
             self._idle.pop()
@@ -51,4 +51,7 @@ class _DaemonPool(ThreadPoolExecutor):
 
 
 class DaemonThreads(SharedThreads, _DaemonPool):
-    """Accounts take turns, as in SharedThreads. ``shutdown`` does not wait."""
+    """Threads that do not keep the process alive.
+
+    Accounts take turns, as in SharedThreads. ``shutdown`` does not wait.
+    """

@@ -27,7 +27,7 @@ def kept_for_database(disk_bytes: int) -> int:
 
 
 def file_system_of(database: Path | None) -> int | None:
-    """``None`` if it is not known."""
+    """The device number of the database's file system, or ``None`` if it is not known."""
     try:
         return None if database is None else database.stat().st_dev
     except OSError:

@@ -23,14 +23,15 @@ REMEDY_FOR_COPY = (
 
 
 def all_problems(disks: Sequence[DiskStatus], *, is_read_only: bool) -> Sequence[Problem]:
-    """``disks``: their state now, ``root_dir`` first."""
+    """The problems of the disks and of their list. ``disks`` is their state now, ``root_dir`` first."""
     if is_read_only:
         disks = [replace(disk, write_fault="") for disk in disks]
     return [*disk_problems(disks), *_list_problems(disks)]
 
 
 def _written(disks: Sequence[DiskStatus]) -> Sequence[DiskStatus]:
-    """``root_dir`` has the journal, so it is written in every state. A drain reports its own obstacles."""
+    """The present disks that must be writable."""
+    # `root_dir` has the journal, so it is written in every state. A drain reports its own obstacles.
     return [disk for disk in disks if not disk.fault and (disk.state == "active" or disk is disks[0])]
 
 
@@ -82,7 +83,7 @@ def _writes(has_target: bool) -> str:
 
 
 def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
-    """A running server keeps the last list that it could read."""
+    """Report a missing or damaged list of disks. A running server keeps the last list that it could read."""
     root = disks[0].path
     if intact_list(Path(root)) is not None:
         return

@@ -41,7 +41,7 @@ class SpaceKept(OutOfSpace):
 
 
 class DiskFile(LocalStaged):
-    """The methods raise DiskRefused if the disk fails. :meth:`pieces` then has the whole content."""
+    """A write to one disk. If that fails, the methods raise DiskRefused, and :meth:`pieces` has all bytes."""
 
     def __init__(self, choice: Choice, name: str, size: int | None, label: bytes | None) -> None:
         super().__init__(choice.space.disk, name, label, size)
@@ -92,7 +92,8 @@ class DiskFile(LocalStaged):
             yield rest
 
     def has_content_of(self, source: DiskFile) -> bool:
-        """After a failed sync, a file may not contain what was written to it."""
+        """Whether this copy has the checksums of the bytes that ``source`` received."""
+        # After a failed sync, a file may not contain what was written to it.
         sums = copy.deepcopy(source._sums)
         if sums.size == source.stored:
             sums.update(source.refused)

@@ -31,7 +31,7 @@ class Mark:
 
 
 def write_mark(folder: Path, mark: Mark) -> None:
-    """Raises OSError."""
+    """Write the mark of a disk. Raises OSError."""
     write_file(folder / MARK, f"{json.dumps(asdict(mark))}\n".encode())
 
 

@@ -21,7 +21,10 @@ FIRST_PATIENCE = 2.0
 
 
 class DiskProbe:
-    """Use it on one event loop. While a measurement is late, no further one begins."""
+    """Measures a further disk.
+
+    Use it on one event loop. While a measurement is late, no further one begins.
+    """
 
     def __init__(self, disk: FurtherDisk) -> None:
         self._disk = disk

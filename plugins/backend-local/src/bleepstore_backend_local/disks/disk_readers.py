@@ -22,7 +22,8 @@ from bleepstore_backend_local.disks.watched_threads import WatchedThreads
 
 @contextlib.contextmanager
 def read_errors(disk: str) -> Iterator[None]:
-    """An error such as EIO says nothing about the file: the disk may be gone, with its mark in the cache."""
+    """Turn BackendFailed into DiskUnavailable."""
+    # An error such as EIO says nothing about the file: the disk may be gone, with its mark in the cache.
     try:
         yield
     except BackendFailed as error:
@@ -64,7 +65,7 @@ class ResumingReader(BlobReader):
     """Continues with another copy if a piece cannot be read. An interrupted move leaves two copies."""
 
     def __init__(self, reader: LocalReader, reopen: Callable[[int], Awaitable[LocalReader]]) -> None:
-        """``reopen`` opens the span again at the given offset, and checks the first piece."""
+        """Wrap a reader. ``reopen`` opens the span again at the given offset, and checks the first piece."""
         self._reader = reader
         self._reopen = reopen
 

@@ -58,7 +58,10 @@ class Chooser:
         self._left_free = disks.left_free
 
     async def choose(self) -> Choice:
-        """Raises OutOfSpace, or Unavailable if a missing or failing disk may have space."""
+        """Choose the disk for the file.
+
+        Raises OutOfSpace, or Unavailable if a missing or failing disk may have space.
+        """
         spaces = (self._first, *self._allowed)
         for space in spaces:
             space.measure_if_old()
@@ -83,7 +86,10 @@ class Chooser:
         return _least_full(usual, promised)
 
     async def _choice_after_measuring(self) -> Choice | None:
-        """Another worker may have deleted files. A disk that hangs is awaited only if no other has space."""
+        """Measure the disks again, and choose one.
+
+        Another worker may have deleted files. A disk that hangs is awaited only if no other has space.
+        """
         measuring = {space.measure() for space in self._allowed}
         deadline = monotonic() + LAST_ANSWER
         while measuring and (left := deadline - monotonic()) > 0:
@@ -112,7 +118,8 @@ class Chooser:
         return kept if is_last else max(kept, self._left_free.get(usage.file_system, 0))
 
     def _for_database(self, usage: Usage, *, is_last: bool) -> int:
-        """``root_dir`` has the journal, and usually ``metadata.db``. Only its files move to free space."""
+        """The bytes that a new file must leave free on a file system."""
+        # `root_dir` has the journal, and usually `metadata.db`. Only its files move to free space.
         first = self._first
         if first.usage is None or first.usage.file_system != usage.file_system:
             return kept_for_database(usage.size) if usage.file_system == self._database else 0
@@ -145,7 +152,7 @@ class Chooser:
 
 
 def _least_full(choices: Sequence[tuple[Choice, Usage]], promised: Mapping[int, int]) -> Choice | None:
-    """The disks of one file system take turns."""
+    """Choose a disk on the least full file system. The disks of one file system take turns."""
     if not choices:
         return None
 

@@ -47,10 +47,10 @@ T = TypeVar("T")
 
 
 class DiskSet:
-    """Use it on one event loop."""
+    """The listed disks of a store. Use it on one event loop."""
 
     def __init__(self, first: BlobFolder, store_id: str) -> None:
-        """Raises OSError, BackendFailed."""
+        """Read the list of disks. Raises OSError, BackendFailed."""
         self.first = first
         self.listed: Sequence[ListedDisk] = ()
         """All disks in the list, ``root_dir`` first."""

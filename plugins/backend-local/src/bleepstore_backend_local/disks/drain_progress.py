@@ -57,7 +57,7 @@ def read_progress(root: Path | str, disk_id: str) -> DrainProgress:
 
 
 def write_progress(root: Path | str, disk_id: str, progress: DrainProgress) -> None:
-    """Only the process with the lock of the mover calls it."""
+    """Save the progress of a drain. Only the process with the lock of the mover calls it."""
     with contextlib.suppress(OSError):
         write_file(_path(root, disk_id), f"{json.dumps(asdict(progress))}\n".encode(), durable=False)
 

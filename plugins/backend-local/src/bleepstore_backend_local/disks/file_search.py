@@ -20,7 +20,7 @@ class FileSearch:
     """One search. Use it on the event loop."""
 
     def __init__(self, begin_open: Callable[[FurtherDisk], Future[LocalReader]], fault: StorageFault) -> None:
-        """``fault``: it is raised if no disk has the file or a more important fault."""
+        """Prepare a search. It raises ``fault`` if no disk has the file or a more important fault."""
         self._begin_open = begin_open
         self._fault = fault
         self._loop = asyncio.get_running_loop()
@@ -86,5 +86,5 @@ class FileSearch:
 
 
 def _importance(fault: StorageFault) -> int:
-    """An error of the file comes first, then a disk that may have the file."""
+    """Rank a fault. An error of the file comes first, then a disk that may have the file."""
     return 0 if isinstance(fault, BlobMissing) else 1 if isinstance(fault, Unavailable) else 2

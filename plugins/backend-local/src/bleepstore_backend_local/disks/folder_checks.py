@@ -36,7 +36,7 @@ class FolderRefused(BackendFailed):
 
 
 def check_usable(folder: Path) -> None:
-    """Raises FolderRefused unless the folder exists, is writable, and is no part of a store. OSError."""
+    """Check that a folder exists, is writable, and is not part of a store. Raises FolderRefused, OSError."""
     resolved = Path(os.path.realpath(folder))
     if not (folder / MARK).exists() and (point := unmounted_above(resolved)) is not None:
         raise FolderRefused(folder, f"{FSTAB} names a disk for {point}, which is not mounted: mount it")
@@ -59,7 +59,7 @@ def check_usable(folder: Path) -> None:
 
 
 def check_separate(folder: Path, resolved: Path, disks: Iterable[Path]) -> None:
-    """Raises FolderRefused if the folder is inside or above one of the disks. Their paths are resolved."""
+    """Check that a folder is not inside or above a disk, whose paths are resolved. Raises FolderRefused."""
     for disk in disks:
         if disk in resolved.parents:
             raise FolderRefused(folder, f"is inside the disk {disk}: name a folder outside of it")
@@ -68,7 +68,10 @@ def check_separate(folder: Path, resolved: Path, disks: Iterable[Path]) -> None:
 
 
 def check_empty(folder: Path) -> None:
-    """Raises FolderRefused if an unmarked folder has content, except folders of a forgotten disk. OSError."""
+    """Check that an unmarked folder is empty, except for the folders of a forgotten disk.
+
+    Raises FolderRefused, OSError.
+    """
     if has_files(folder):
         raise FolderRefused(folder, f"has files in blobs/ or tmp/, but no file {MARK}: name an empty folder")
     for entry in folder.iterdir():

@@ -115,7 +115,10 @@ class FurtherDisk(BlobFolder):
                 log.warning("the disk %s is in use again", self.root)
 
     def check_mark(self) -> None:
-        """Raises DiskMissing, and Unavailable if the process has too many open files. Call it in a thread."""
+        """Check that the right disk is mounted.
+
+        Raises DiskMissing, and Unavailable if the process has too many open files. Call it in a thread.
+        """
         reason = why_missing(self.root, self._mark) or self._why_without_blobs()
         if reason and any(os.strerror(number) in reason for number in TOO_MANY_FILES):
             raise Unavailable(f"{self.root}: {reason}")
@@ -127,7 +130,8 @@ class FurtherDisk(BlobFolder):
             raise DiskMissing(self.root, reason)
 
     def _why_without_blobs(self) -> str:
-        """A further disk always has all folders. The last one also shows that ``blobs/`` was not emptied."""
+        """The reason why ``blobs/`` is unusable, or an empty text."""
+        # A further disk always has all folders. The last one also shows that `blobs/` was not emptied.
         try:
             self._device = os.stat(f"{self.root}/blobs/ff").st_dev  # noqa: PTH116 - four times as fast
         except (FileNotFoundError, NotADirectoryError):
@@ -144,7 +148,7 @@ class FurtherDisk(BlobFolder):
         return threads.submit(work, undo)
 
     def _checked(self, work: Callable[[], T]) -> T:
-        """The mark is also checked afterwards: a disk that was just unmounted seems to have no files."""
+        """Run ``work`` between two checks of the mark: a disk that was just unmounted looks empty."""
         self.check_mark()
         try:
             return work()
@@ -152,7 +156,7 @@ class FurtherDisk(BlobFolder):
             self.check_mark()
 
     def _explained(self, work: Callable[[], T]) -> T:
-        """If ``work`` fails because the disk is missing, raises DiskMissing instead."""
+        """Run ``work``. If it fails because the disk is missing, raise DiskMissing instead."""
         try:
             return work()
         except (BackendFailed, BlobMissing):
@@ -180,18 +184,21 @@ class FurtherDisk(BlobFolder):
         return self._start(self._writes, partial(self._explained, work))
 
     async def clean_up(self, work: Callable[[], None]) -> None:
-        """If the disk hangs, ``work`` runs after the writes that hang, and this does not wait for it."""
+        """Run the last operation of a failed write.
+
+        If the disk hangs, ``work`` runs after the writes that hang, and this does not wait for it.
+        """
         with contextlib.suppress(DiskMissing):
             finished = self._writes.finish(work)
             if not self.fault:
                 await asyncio.wrap_future(finished)
 
     def leave_soon(self, name: str) -> None:
-        """The journal is in ``root_dir``, and must not wait for this disk."""
+        # The journal is in `root_dir`, and must not wait for this disk.
         self._first.leave_soon(name)
 
     async def delete_file(self, name: str) -> None:
-        """Looks for the file first: on a disk that is frozen or read-only, each unlink fails."""
+        # Look for the file first: on a disk that is frozen or read-only, each unlink fails.
         if await self.call(self._has_file, name):
             with contextlib.suppress(TimeoutError):  # if the disk hangs, the removal finds that out
                 async with asyncio.timeout(0 if self.write_fault else self.disk_timeout):

@@ -16,7 +16,10 @@ from bleepstore_backend_local.disks.timed_calls import absolute
 
 
 def update_mark(root: Path, store: str, disk: ListedDisk) -> None:
-    """Errors are ignored: a disk that is missing or full gets the path at a later start."""
+    """Write the current path of ``root_dir`` to the mark of a disk.
+
+    Errors are ignored: a disk that is missing or full gets the path at a later start.
+    """
     expected = Mark(store=store, disk=disk.id, root=str(absolute(root)))
     with contextlib.suppress(OSError, ValueError):
         if (
@@ -28,7 +31,7 @@ def update_mark(root: Path, store: str, disk: ListedDisk) -> None:
 
 
 def update_marks_in_background(root: Path, store: str, disks: Iterable[ListedDisk]) -> None:
-    """The start of a server must not wait for a disk that hangs."""
+    # The start of a server must not wait for a disk that hangs.
     for disk in disks:
         threading.Thread(
             target=update_mark, args=(root, store, disk), name="bleepstore-mark", daemon=True

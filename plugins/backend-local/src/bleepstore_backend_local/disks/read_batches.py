@@ -28,7 +28,10 @@ class ReadBatches:
         self._collecting: dict[tuple[FurtherDisk, str], _Batch] = {}
 
     async def read(self, disk: FurtherDisk, blob: Blob, start: int, length: int | None) -> LocalReader | None:
-        """Returns ``None`` if the span is large, or if the read fails or is late. Search the file then."""
+        """Read a small span together with other reads of the disk.
+
+        Returns ``None`` if the span is large, or if the read fails or is late. Search the file then.
+        """
         if (blob.size - start if length is None else length) > MAX_SPAN:
             return None
         key = disk, ACCOUNT.get()

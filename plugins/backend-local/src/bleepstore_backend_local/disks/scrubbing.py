@@ -93,7 +93,7 @@ async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
 
 
 async def _is_bad(disk: BlobFolder, name: str) -> bool:
-    """False if the copy is gone, or its disk is missing."""
+    """Whether a copy is damaged or unreadable. False if the copy is gone, or its disk is missing."""
     fault: StorageFault | None
     try:
         with faults(name, absent=BlobMissing):

@@ -11,6 +11,6 @@ GATEWAYS = ("aws", "gcp", "azure")
 
 
 def disk_timeout(settings: Settings) -> float:
-    """Seconds after which a further disk that does not answer counts as missing."""
+    """The seconds after which a further disk that does not answer counts as missing."""
     section = settings.sections.get("storage.local")
     return DISK_TIMEOUT if section is None else float(section.disk_timeout) / 1000

@@ -41,7 +41,7 @@ class _Call:
 
 
 class WatchedThreads:
-    """The methods are thread-safe."""
+    """Threads for a disk that may hang. The methods are thread-safe."""
 
     def __init__(
         self,
@@ -52,7 +52,9 @@ class WatchedThreads:
         progress: Callable[[], int],
         changed: Callable[[], None],
     ) -> None:
-        """``error``: creates the error for callers while the disk hangs.
+        """Create the threads for a disk.
+
+        ``error``: creates the error for callers while the disk hangs.
 
         ``progress``: a number that changes while the disk works. ``changed``: called after ``hangs`` changed.
         """
@@ -125,7 +127,7 @@ class WatchedThreads:
             self._end(call)
 
     def _end(self, call: _Call) -> None:
-        """The last call that hung does the postponed work, before any new call can begin."""
+        """End a call. The last call that hung does the postponed work, before any new call can begin."""
         while True:
             with self._lock:
                 if len(self._running) > 1 or not self._postponed:
@@ -147,7 +149,7 @@ class WatchedThreads:
         self._settled.notify_all()
 
     def _watch(self) -> None:
-        """Runs while there are calls."""
+        """Find out whether the disk hangs, as long as there are calls."""
         seen = (0, 0)
         silent = 0
         while True:

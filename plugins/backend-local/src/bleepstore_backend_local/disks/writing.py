@@ -50,7 +50,7 @@ class MovableBlob(StagedBlob):
             await self._file.write(data)
 
     async def write_unverified(self, data: bytes, verify: Callable[[], None]) -> None:
-        """``verify`` is called even if the piece is refused, and its error comes first."""
+        """Append a piece. ``verify`` is called even if the piece is refused, and its error comes first."""
         await self._flush()
         with contextlib.suppress(DiskRefused):
             await self._file.write_unverified(data, verify)
@@ -111,7 +111,8 @@ class MovableBlob(StagedBlob):
         await source.discard()
 
     async def _resume(self, file: DiskFile, fault: StorageFault) -> bool:
-        """No other disk has free space, so the file may take most of the space of the database."""
+        """Continue a write that stopped to leave space for the database. Returns whether it continues."""
+        # No other disk has free space, so the file may take most of the space of the database.
         usage = file.space.usage
         if not (isinstance(fault, SpaceKept) and file.stored and usage):
             return False
@@ -142,7 +143,10 @@ class MovableBlob(StagedBlob):
 
 
 async def _copy(source: DiskFile, target: DiskFile, fault: StorageFault) -> None:
-    """Raises DiskRefused for the target, and Unavailable if the source cannot be read: the client retries."""
+    """Copy an unfinished file to another disk.
+
+    Raises DiskRefused for the target, and Unavailable if the source cannot be read: the client retries.
+    """
     lost = Unavailable(f"the disk {source.space.disk.root} failed during a write: {fault}")
     try:
         async for piece in source.pieces():

@@ -42,7 +42,7 @@ log = logging.getLogger("bleepstore.local")
 
 class DiskWatch:
     def __init__(self, services: Services, store: LocalBackend, directory: Path) -> None:
-        """``directory`` contains the database. Raises StorageFault."""
+        """Load the recorded stamps. ``directory`` contains the database. Raises StorageFault."""
         self._services = services
         self._store = store
         self._directory = directory
@@ -71,7 +71,7 @@ class DiskWatch:
         return {ROOT: self._store} | {disk.id: disk for disk in (disks.further if disks else ())}
 
     def _layout(self) -> bytes:
-        """It changes when a disk is added or drained. Raises StorageFault."""
+        """A value that changes when a disk is added or drained. Raises StorageFault."""
         disks = self._store.disk_set()
         return " ".join(f"{disk.id}:{disk.state}" for disk in (disks.listed if disks else ())).encode()
 
@@ -101,7 +101,7 @@ class DiskWatch:
         ]
 
     async def _run_round(self) -> None:
-        """Slow work continues in the background, so that it does not delay the other problems of disks."""
+        # Slow work continues in the background, so that it does not delay the other problems of disks.
         if self._is_closed:
             return
         deadline = monotonic() + PATIENCE
@@ -152,7 +152,7 @@ class DiskWatch:
             log.debug("the stamps of the disks cannot be recorded now: %s", error)
 
     async def _read(self, id: str, disk: BlobFolder) -> Stamp | None:
-        """``None`` if the disk does not answer."""
+        """The stamp of a disk, or ``None`` if the disk does not answer."""
         try:
             if disk is self._store:  # it has no mark that would show an empty mount point
                 await disk.call(Path(disk.root, STORE_ID).stat)
@@ -178,11 +178,11 @@ class DiskWatch:
         )
 
     def _journal_state(self) -> object:
-        """It changes when any process writes or moves a file. Raises OSError."""
+        """A value that changes when any process writes or moves a file. Raises OSError."""
         return self._store.journal.last_change(), Path(self._store.root, "journal").stat().st_mtime_ns
 
     async def _raise(self, disks: dict[str, BlobFolder]) -> int:
-        """Returns the number of disks that have the new stamp. Raises OSError."""
+        """Write the next stamp to the disks, and return how many have it. Raises OSError."""
         self._record.issued = number = self._record.issued + 1
         await self._save()
 
@@ -199,7 +199,7 @@ class DiskWatch:
         return sum(await asyncio.gather(*(write(id, disk) for id, disk in disks.items())))
 
     async def _save(self) -> None:
-        """Raises OSError."""
+        """Save the record if it has changed. Raises OSError."""
         if (content := self._record.encode()) != self._saved:
             await asyncio.to_thread(save_record, self._directory, content)
             self._saved = content
@@ -254,7 +254,7 @@ class _LostFileSearch:
         """Files that were looked up until now."""
 
     async def run(self) -> None:
-        """Raises MetadataUnavailable, and StorageFault if a disk does not answer."""
+        """Look up all files. Raises MetadataUnavailable, and StorageFault if a disk does not answer."""
         pacer = Pacer.of(self._services)
         batch = list[Blob]()
         async for blob in self._services.metadata.blobs():
@@ -284,7 +284,7 @@ class _LostFileSearch:
         self.checked += len(blobs)
 
     async def _record(self) -> None:
-        """A file that was deleted with its object has no row by now, so it is not recorded."""
+        # A file that was deleted with its object has no row by now, so it is not recorded.
         lost, self._lost = self._lost, []
         if lost and (database := self._store.database) is not None:
             known = (await RecordedDamage.of(self._services, database)).blobs  # their texts may name a cause

@@ -29,7 +29,10 @@ class Stamp(NamedTuple):
 
 
 def read_stamp(folder: str) -> Stamp:
-    """The cache of the system answers, so a disk can stay spun down. Raises OSError."""
+    """Read the stamp of a disk.
+
+    The cache of the system answers, so a disk can stay spun down. Raises OSError.
+    """
     try:
         with Path(folder, STAMP).open("rb") as file:
             text = file.read(18).strip()
@@ -42,7 +45,7 @@ def read_stamp(folder: str) -> Stamp:
 
 
 def write_stamp(folder: str, number: int, *, durable: bool) -> Stamp:
-    """Raises OSError."""
+    """Write the stamp of a disk, and read it back. Raises OSError."""
     write_file(Path(folder, STAMP), f"{number}\n".encode(), durable=durable)
     return read_stamp(folder)
 
@@ -58,7 +61,7 @@ class StampRecord:
 
     @classmethod
     def load(cls, directory: Path) -> StampRecord:
-        """An empty record if the file is missing or damaged."""
+        """Read the record. It is empty if the file is missing or damaged."""
         with contextlib.suppress(OSError, ValueError, TypeError, KeyError, AttributeError, OverflowError):
             document = json.loads((directory / RECORD).read_bytes())
             return cls(
@@ -73,6 +76,9 @@ class StampRecord:
 
 
 def save_record(directory: Path, content: bytes) -> None:
-    """It is always synced: a record that falls behind the disks would report a loss. Raises OSError."""
+    """Save the record of the stamps.
+
+    It is always synced: a record that falls behind the disks would report a loss. Raises OSError.
+    """
     (directory / RECORD).parent.mkdir(mode=0o700, exist_ok=True)
     write_file(directory / RECORD, content)

@@ -68,7 +68,10 @@ class _Round:
 
 
 class Drain:
-    """It keeps no state that a crash could lose: each round lists the files that are left."""
+    """Moves all files off one disk.
+
+    It keeps no state that a crash could lose: each round lists the files that are left.
+    """
 
     def __init__(self, route: Route, pacer: Pacer) -> None:
         self._route = route
@@ -137,7 +140,7 @@ class Drain:
             raise error
 
     def _may_begin_move(self, running: Collection[int]) -> bool:
-        """``running``: the number of files of each running move."""
+        """Whether another move may begin. ``running`` has the number of files of each running move."""
         return len(running) < (1 if self._pacer.load else PARALLEL_MOVES) and sum(running) < self._batch_files
 
     async def _batches(self) -> AsyncIterator[list[StoredFile]]:
@@ -166,7 +169,7 @@ class Drain:
         return file.size < self._round.too_large
 
     async def _move(self, files: Sequence[StoredFile]) -> None:
-        """Raises DiskMissing if it is the source."""
+        """Move a file or a batch. Raises DiskMissing if the draining disk is missing."""
         copied = 0
 
         def advanced(size: int) -> None:
@@ -259,7 +262,8 @@ class Drain:
         return True
 
     async def _is_space_freed(self) -> bool:
-        """The wait is limited, so that the next round notices a disk that hangs."""
+        """Wait until the space of removed files is free, and return whether it is."""
+        # The wait is limited, so that the next round notices a disk that hangs.
         try:
             await asyncio.wait_for(self._disk.remover.wait_until_freed(), self._disk.disk_timeout)
         except TimeoutError:
@@ -299,7 +303,7 @@ class Drain:
 
 
 def _most_files_of_batch() -> int:
-    """Two batches use at most a quarter of the descriptors that the process may open."""
+    # Two batches use at most a quarter of the descriptors that the process may open.
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]

@@ -30,7 +30,7 @@ def unpaced() -> Pacer:
 
 class Mover:
     def __init__(self, disks: DiskSet, pacer: Pacer, database: int | None = None) -> None:
-        """``database``: the file system of ``metadata.db``."""
+        """Create the mover. ``database`` is the file system of ``metadata.db``."""
         self._disks = disks
         self._pacer = pacer
         self._database = database
@@ -39,7 +39,7 @@ class Mover:
         self._freeing_due = 0.0
 
     def has_work(self) -> bool:
-        """Raises OSError, StorageFault."""
+        """Whether a disk is draining, or the database needs space. Raises OSError, StorageFault."""
         return bool(self._draining()) or self._must_free_space()
 
     async def work(self) -> None:
@@ -84,6 +84,6 @@ class Mover:
         return is_too_full(self._disks.first.root, self._database)
 
     async def _free_space(self) -> None:
-        """It does not give way to clients, because their writes fail until it is done."""
+        # These moves do not give way to clients, whose writes fail until the space is free.
         if not await free_database_space(Route(self._disks, FIRST, is_for_database=True), unpaced()):
             self._freeing_due = time.monotonic() + RETRY_FREEING

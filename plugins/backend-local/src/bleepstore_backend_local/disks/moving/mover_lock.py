@@ -18,7 +18,7 @@ _taken: set[str] = set()
 
 
 class _Lock:
-    """It is on the folder ``journal``, because a full disk may have no free space for a new file."""
+    """A lock on the folder ``journal``, because a full disk may have no space for a lock file."""
 
     def __init__(self, root: Path | str) -> None:
         self._path = f"{root}/journal"
@@ -33,7 +33,8 @@ class _Lock:
         return True
 
     def keep_during(self, work: Callable[[], None]) -> None:
-        """The lock lasts until all duplicates of its descriptor are closed (flock(2))."""
+        """Run ``work``, and keep the lock until it returns."""
+        # The lock lasts until all duplicates of its descriptor are closed (flock(2)).
         with self._closing:
             if self._folder < 0:
                 raise OSError(errno.ECANCELED, "this process no longer moves files")

@@ -27,7 +27,7 @@ class Route:
     """Files move off a draining disk, or off ``root_dir``, to the other active disks."""
 
     def __init__(self, disks: DiskSet, disk_id: str, *, is_for_database: bool = False) -> None:
-        """``is_for_database``: the source is ``root_dir``, and need not be draining."""
+        """Create a route. With ``is_for_database``, the source is ``root_dir``, and need not be draining."""
         self.disks = disks
         self.id = disk_id
         further = {disk.id: disk for disk in disks.further}
@@ -49,7 +49,7 @@ class Route:
         return self.has_source() and (is_draining or self._is_for_database)
 
     def leads_to(self, target: BlobFolder) -> bool:
-        """Raises StorageFault."""
+        """Whether files may move to ``target`` now. Raises StorageFault."""
         return self.is_open() and target in self.targets()
 
     async def choose(self, size: int) -> BlobFolder:
