@@ -116,16 +116,16 @@ async def test_session_of_the_default_keys_works_only_on_this_machine(verdict: A
     assert await verdict(keys, by=guard, client="192.0.2.1") == "AccessDenied"
 
 
-def test_sealed_secret_opens_only_for_its_access_key_and_key_file(tmp_path: Any) -> None:
+def test_encrypted_secret_opens_only_for_its_access_key_and_key_file(tmp_path: Any) -> None:
     file, other, secret = KeyFile(tmp_path / "key"), KeyFile(tmp_path / "other"), Secret("chosen ü")
-    sealed, name = file.seal("app", secret, make=True)
-    assert other.seal("app", secret, make=True)[1] != name
-    assert file.seal("app", secret, make=True)[0] != sealed
-    assert file.unseal("app", sealed, name) == secret
-    assert file.unseal("another", sealed, name) is None
-    assert other.unseal("app", sealed, name) is None
-    for damaged in ("", "!", sealed[4:], sealed[:-4]):
-        assert file.unseal("app", damaged, name) is None
+    encrypted, name = file.encrypt("app", secret, make=True)
+    assert other.encrypt("app", secret, make=True)[1] != name
+    assert file.encrypt("app", secret, make=True)[0] != encrypted
+    assert file.decrypt("app", encrypted, name) == secret
+    assert file.decrypt("another", encrypted, name) is None
+    assert other.decrypt("app", encrypted, name) is None
+    for damaged in ("", "!", encrypted[4:], encrypted[:-4]):
+        assert file.decrypt("app", damaged, name) is None
 
 
 async def test_url_of_botocore_with_a_token_is_verified_in_one_step(
@@ -156,5 +156,5 @@ async def test_token_with_a_later_expiry_ends_with_its_parent(verdict: Any) -> N
     "change",
     [{"issued": "now"}, {"name": "a\nb"}, {"resource": 1}, {"managed": [1]}, {"policy": " " * 10**6}],
 )
-async def test_sealed_token_with_invalid_claims_is_refused(verdict: Any, change: dict[str, Any]) -> None:
+async def test_signed_token_with_invalid_claims_is_refused(verdict: Any, change: dict[str, Any]) -> None:
     assert await verdict(self_made(Claims(NOW)._replace(**change))) == "InvalidToken"

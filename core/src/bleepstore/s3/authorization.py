@@ -1,13 +1,19 @@
-"""Authorization of requests. Handlers ask the authorizers through this module.
+"""Loads the bucket, object and upload of an S3 request, and refuses it if a permission is missing."""
 
-The row of an operation contains the permissions that it needs: ``permission`` for the requested resource, and
-``source`` for the copy source. The pipeline authorizes each request before it calls the handler. A handler
-authorizes again if there is something new:
-
-- After a body was received, rights, bucket, object and upload may have changed.
-- A copy source may have been replaced.
-- The body may name keys.
-"""
+# `x` is the request. `x.operation` is its *row* in the table of operations, which says what to load and which
+# permissions are needed: `permission` for the requested resource, and `source` for the copy source.
+# *Authorizers* vote on a permission by ACLs and policies, and `decide` combines the votes: a deny wins, and
+# the default is to refuse. Handlers ask them only through this module. *Facts* are values for the conditions
+# of policies that replace those of the request. A *dialect* replaces some of AWS's rules, as MinIO's does.
+#
+# The pipeline calls `load` and `authorize` before the handler. A handler authorizes again if:
+#
+# - it has waited for a body, because permissions, bucket, object and upload may have changed;
+# - its object or copy source was replaced;
+# - the body names keys.
+#
+# A missing permission gives AccessDenied. So does a missing key, unless the client may know which keys exist.
+# The functions `authorize*` raise the error, and the functions `may*` only return the answer.
 
 from __future__ import annotations
 
@@ -43,7 +49,7 @@ T = TypeVar("T")
 MAY_LIST = Permission(action="s3:ListBucket", right=AclRight.READ, on=Scope.BUCKET)
 """The permission of ListObjects. If a key is missing, clients with it get a 404, and others a 403."""
 _LOCATE = Permission(action="s3:GetBucketLocation", right=AclRight.OWNER, on=Scope.BUCKET)
-_OF_MARKERS = frozenset(
+_NOT_ALLOWED_ON_MARKERS = frozenset(
     f"{verb}Object{noun}"
     for verb in ("Get", "Put", "Delete")
     for noun in ("Tagging", "Retention", "LegalHold")
@@ -54,7 +60,7 @@ _MARKER_AS_SOURCE = (
 )
 READ_RETENTION = Permission(action="s3:GetObjectRetention", right=AclRight.OWNER, on=Scope.OBJECT)
 READ_HOLD = Permission(action="s3:GetObjectLegalHold", right=AclRight.OWNER, on=Scope.OBJECT)
-# Without a policy only the bucket's owner may set and bypass locks, also for objects of other accounts.
+# Without a policy only the bucket's owner may set and bypass locks, even for objects of other accounts.
 SET_RETENTION = Permission(action="s3:PutObjectRetention", right=AclRight.OWNER, on=Scope.BUCKET)
 SET_HOLD = Permission(action="s3:PutObjectLegalHold", right=AclRight.OWNER, on=Scope.BUCKET)
 BYPASS = Permission(action="s3:BypassGovernanceRetention", right=AclRight.OWNER, on=Scope.BUCKET)
@@ -82,11 +88,12 @@ async def load(x: Exchange) -> None:
 
     Raises S3Error NoSuchBucket, AccessDenied (``x-amz-expected-bucket-owner`` is another account).
     """
-    name = x.bucket_name
     loads = x.operation.loads
-    metadata = x.services.metadata
     if loads is _LOAD_NOTHING:
         return
+
+    name = x.bucket_name
+    metadata = x.services.metadata
     assert name is not None
     if loads is _LOAD_BUCKET:
         x.bucket = await metadata.bucket(name)
@@ -97,40 +104,49 @@ async def load(x: Exchange) -> None:
     else:
         version = version_id(x) if x.query else None
         x.bucket, x.object = await metadata.object(name, x.key or "", version, data=loads is _LOAD_DATA)
+
+    # A missing object or upload is not reported here: `authorize` first checks whether the client may know.
     if x.bucket is None:
-        raise await _missing_bucket(x, name)
+        raise await _missing_bucket_error(x, name)
     if "x-amz-expected-bucket-owner" in x.headers:
         _check_owner(x, x.bucket, "x-amz-expected-bucket-owner")
 
 
 async def _completed_version(x: Exchange, bucket: str) -> ObjectRecord | None:
     """The version that ``x.upload`` has created, unless it was replaced or deleted."""
-    if x.upload is None or (completed := x.upload.completed) is None:
+    if x.upload is None or x.upload.completed is None:
         return None
+
+    completed = x.upload.completed
     _, record = await x.services.metadata.object(bucket, x.upload.key, completed.version or NULL_VERSION)
-    return record if record is not None and record.seq == completed.seq else None
+    if record is None or record.seq != completed.seq:
+        return None
+    return record
 
 
-async def _missing_bucket(x: Exchange, name: str) -> S3Error:
-    """Clients try again after a 503, so they wait for a fork whose rows are still being copied."""
-    reads = x.services.metadata.copy_reads
-    if reads is not None and await reads.fork(name):  # it may have been finished just now
+async def _missing_bucket_error(x: Exchange, name: str) -> S3Error:
+    """NoSuchBucket, or a 503 for a fork (a copy of a bucket) that is not ready."""
+    # Clients retry after a 503, so they wait for the fork. Its state is not checked, because it may have been
+    # finished after the bucket was looked up.
+    copy_reads = x.services.metadata.copy_reads
+    if copy_reads is not None and await copy_reads.fork(name):
         return S3Error("ServiceUnavailable", "The bucket is a fork that is still being copied. Try again.")
     return S3Error("NoSuchBucket", BucketName=name)
 
 
 async def authorize(x: Exchange) -> None:
-    """Authorize a request for the loaded records. Raises S3Error AccessDenied, NoSuchKey, NoSuchUpload ...
-
-    Operations with ``per_key`` have their keys in the body, and call :func:`authorize_key` for each.
-    PostObject sets ``x.key`` to the key of its form and calls this function again.
-    """
+    """Authorize a request for the loaded records. Raises S3Error AccessDenied, NoSuchKey, NoSuchUpload ..."""
     operation = x.operation
     bucket = x.bucket
     if bucket is not None and REQUESTER_PAYS in bucket.documents:
         check_payer(x, bucket)
+
     if operation.per_key and x.key is None:
+        # The keys are in the body, so the handler calls `authorize_key` for each. PostObject instead sets
+        # `x.key` to the key of its form, and calls this function again.
         return
+
+    # Some operations need a signature, whatever the policies and ACLs allow.
     dialect = x.services.dialect
     if dialect is None:
         if operation.name == "CreateMultipartUpload" and x.identity.anonymous:
@@ -138,28 +154,35 @@ async def authorize(x: Exchange) -> None:
             raise access_denied("a request without a signature cannot start a multipart upload")
     elif operation.name in dialect.signed_operations and x.identity.anonymous:
         raise access_denied(f"in the dialect {dialect.name}, {operation.name} needs a signature")
+
     permission = operation.permission
     if permission is READ_PART:
         await _authorize_part(x)
         return
+
+    version = x.query.get("versionId")
     if x.object is None and operation.loads in (_LOAD_OBJECT, _LOAD_DATA):
         assert bucket is not None
-        raise await _missing(x, permission, bucket, x.key or "", x.query.get("versionId"))
-    version = x.query.get("versionId")
+        raise await _missing_key_error(x, permission, bucket, x.key or "", version)
     if version is not None and x.object is None and operation.name != "DeleteObject":
-        version = None  # other writes create a version, which a right to old versions must not allow
+        # Other writes create a new version. A permission for old versions must not allow that.
+        version = None
+
     if not await _allowed(x, permission, bucket, x.object, x.upload, x.key, version):
-        # As on S3, everybody can find out the region of a bucket: SDKs send a HeadBucket without a signature.
-        region = None
         if operation.name == "HeadBucket" and bucket is not None:
             if await _may_probe(x, bucket, None):
                 return
-            region = {"x-amz-bucket-region": region_of(x.services.settings, bucket)}
+            # As on S3, even a refusal has the region: SDKs look it up with an unsigned HeadBucket.
+            raise denied(x, {"x-amz-bucket-region": region_of(x.services.settings, bucket)})
         if operation.name == "ListBuckets" and dialect is not None and dialect.lists_usable_buckets:
             return  # the handler authorizes each bucket
-        raise denied(x, region)
+        raise denied(x)
+
+    # Only the owner may read or change the bucket policy, even if that policy allows it to other accounts.
     if permission.action in POLICY_ACTIONS and bucket is not None and not is_owner(x, bucket):
         raise S3Error("MethodNotAllowed", Method=x.method, ResourceType="BUCKETPOLICY")
+
+    # This comes after the decision, so that a refused client does not learn which uploads exist.
     if x.upload is None and operation.loads is _LOAD_UPLOAD and not is_idempotent_abort(x):
         raise S3Error("NoSuchUpload", UploadId=x.query.get("uploadId", ""))
 
@@ -173,32 +196,51 @@ async def _authorize_part(x: Exchange) -> None:
     """Authorize GetPart as a read of the version that its upload has created, or will create."""
     if "uploadId" not in x.query:
         raise invalid_argument("GetPart (?part) needs uploadId and partNumber.", "uploadId", "")
+
     bucket = x.loaded_bucket
-    upload = x.upload
     record = x.object
-    metadata = x.services.metadata
-    pending = upload if upload is not None and upload.completed is None else None
-    version = None if record is None else record.version
-    if version is None and VERSIONING in bucket.documents:
-        if record is None:
-            is_versioned = await metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
-        else:  # without the right to versions, the version ``null`` is readable only while it is the latest
-            _, latest = await metadata.object(bucket.name, record.key)
-            is_versioned = latest is None or latest.seq != record.seq
-        version = NULL_VERSION if is_versioned else None
-    facts = {"s3:versionid": None} if record is None else None
-    if pending is not None:
-        record = _future_object(pending)
+    pending_upload = None
+    if x.upload is not None and x.upload.completed is None:
+        pending_upload = x.upload
+
+    version = await _version_of_part(x, bucket, record)
+    facts = None
+    if record is None:
+        facts = {"s3:versionid": None}  # no version exists, so conditions must not see an id
+    if pending_upload is not None:
+        record = _future_object(pending_upload)
     if not await _allowed(x, READ_PART, bucket, record, None, x.key, version, facts):
         raise denied(x)
+
     if record is None:
         message = (
             "The upload does not exist, has expired, or its object was replaced or deleted. To read a part "
             "of an existing object, use GetObject with a part number."
         )
         raise S3Error("NoSuchUpload", message, UploadId=x.query["uploadId"])
-    if pending is not None and not await _allowed(x, READ_INCOMPLETE, bucket, record, pending, x.key):
+
+    # The parts of an unfinished upload need a second permission.
+    if pending_upload is None:
+        return
+    if not await _allowed(x, READ_INCOMPLETE, bucket, record, pending_upload, x.key):
         raise denied(x)
+
+
+async def _version_of_part(x: Exchange, bucket: BucketRecord, record: ObjectRecord | None) -> str | None:
+    """The version id for which GetPart is authorized, or ``None`` if it needs no permission for versions."""
+    if record is not None and record.version is not None:
+        return record.version
+    if VERSIONING not in bucket.documents:
+        return None
+
+    metadata = x.services.metadata
+    if record is None:
+        needs_version_permission = await metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
+    else:
+        # Without that permission, the version `null` is readable only while it is the latest.
+        _, latest = await metadata.object(bucket.name, record.key)
+        needs_version_permission = latest is None or latest.seq != record.seq
+    return NULL_VERSION if needs_version_permission else None
 
 
 def _future_object(upload: UploadRecord) -> ObjectRecord:
@@ -216,26 +258,29 @@ def _future_object(upload: UploadRecord) -> ObjectRecord:
 
 
 async def authorize_again(x: Exchange) -> None:
-    """Load the records of a request again, and authorize it again with the current rights.
+    """Load the identity and the records of a request again, and authorize it with the current permissions.
 
-    For handlers that waited for the client, or whose object was replaced after it was authorized. Changes
-    ``x.identity``, ``x.bucket``, ``x.object`` and ``x.upload``, but not ``x.now``: as on AWS, conditions
-    about time refer to the arrival of the request, however long its body takes. Raises S3Error
-    InvalidAccessKeyId if the access key of a user is no longer valid, and the errors of :func:`load` and
-    :func:`authorize`.
+    Raises S3Error InvalidAccessKeyId if the access key of a user is no longer valid, and the errors of
+    :func:`load` and :func:`authorize`.
     """
+    # `iam_seq` changes with each change of a bucket or a user. It is read first, so that `may_have_changed`
+    # notices a change during the following steps.
     x.rights_seq = x.services.metadata.iam_seq
+
     identity = await renewed_identity(x)
     if identity is not x.identity:
         x.authentication = replace(x.authentication, identity=identity)
+
+    # `x.now` stays. As on AWS, conditions about time refer to the arrival of the request, however long its
+    # body takes.
     await load(x)
     await authorize(x)
 
 
 def may_have_changed(x: Exchange) -> bool:
     """Whether any bucket or user may have changed since the request was authorized. This check is fast."""
-    seq = x.services.metadata.iam_seq
-    return seq is None or seq != x.rights_seq
+    iam_seq = x.services.metadata.iam_seq  # None if the engine does not count changes
+    return iam_seq is None or iam_seq != x.rights_seq
 
 
 async def authorize_received(x: Exchange, received: Received | None, decide: Callable[[], Awaitable[T]]) -> T:
@@ -253,61 +298,68 @@ async def authorize_received(x: Exchange, received: Received | None, decide: Cal
 
 
 def is_owner(x: Exchange, bucket: BucketRecord) -> bool:
-    """Whether the request is signed by an account with the rights of the bucket's owner."""
+    """Whether the request is signed by an account with the permissions of the bucket's owner."""
     account = x.authentication.identity.account
     return account is not None and account.acts_as(bucket.owner)
 
 
 def _check_owner(x: Exchange, bucket: BucketRecord, header: str) -> None:
-    """Raises S3Error AccessDenied if the header names another account than the owner's.
-
-    The header contains the account number. The canonical id, which clients find in ACLs, is also accepted.
-    https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
-    """
+    """Refuse with AccessDenied if the header names an account that does not own the bucket."""
+    # The header contains the account number. The canonical id, which clients find in ACLs, is also accepted.
+    # https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
     expected = x.headers.get(header)
-    if expected is None or expected == bucket.owner:
+    if expected is None or expected == bucket.owner or expected == account_number(bucket.owner):
         return
+
+    # A lenient test server takes the usual account number of mocks for the root account.
     is_mocked = expected == MOCK_ACCOUNT and bucket.owner == x.services.accounts.first.id
-    if expected != account_number(bucket.owner) and not (is_mocked and is_lenient(x.services)):
-        raise access_denied(f"{header} does not name the account that owns the bucket")
+    if is_mocked and is_lenient(x.services):
+        return
+    raise access_denied(f"{header} does not name the account that owns the bucket")
 
 
 def check_payer(x: Exchange, bucket: BucketRecord) -> None:
-    """If requesters pay, they must sign and agree to pay. Raises S3Error AccessDenied."""
-    if REQUESTER_PAYS in bucket.documents and not is_owner(x, bucket):
-        agreed = x.headers.get("x-amz-request-payer", "").lower() == "requester"
-        # PostObject has the signature and the agreement to pay in its form.
-        if x.operation.name != "PostObject" and (x.identity.anonymous or not agreed):
-            raise access_denied(
-                "requesters pay: the request must be signed and have x-amz-request-payer: requester"
-            )
+    """Refuse with AccessDenied if requesters pay, unless the client signs and agrees, or is the owner."""
+    if REQUESTER_PAYS not in bucket.documents or is_owner(x, bucket):
+        return
+    if x.operation.name == "PostObject":
+        return  # its signature and its agreement to pay are in the form
+
+    agrees_to_pay = x.headers.get("x-amz-request-payer", "").lower() == "requester"
+    if x.identity.anonymous or not agrees_to_pay:
+        raise access_denied(
+            "requesters pay: the request must be signed and have x-amz-request-payer: requester"
+        )
 
 
-async def _missing(
+async def _missing_key_error(
     x: Exchange, permission: Permission, bucket: BucketRecord, key: str, version: str | None
 ) -> S3Error:
     """The error for a missing key: NoSuchKey if the client may list the key, otherwise AccessDenied."""
+    # This comes first, because each later error reveals that the key or the version does not exist.
     dialect = x.services.dialect
-    is_shown = dialect is not None and not dialect.hides_missing_keys
-    if not (
-        (is_shown and await _allowed(x, permission, bucket, None, None, key, version))
+    is_shown_to_readers = dialect is not None and not dialect.hides_missing_keys
+    may_know = (
+        (is_shown_to_readers and await _allowed(x, permission, bucket, None, None, key, version))
         or await may_list(x, bucket, key)
         or await _may_probe(x, bucket, key)
-    ):
+    )
+    if not may_know:
         return denied(x, hidden="the object does not exist, and ")
-    headers = None
+
+    marker = None
     if VERSIONING in bucket.documents:
         marker = await x.services.metadata.delete_marker(bucket.id, key, version)
-        if marker is not None:
-            if version is not None or x.operation.name in _OF_MARKERS:
-                headers = named_marker(marker)
-                return S3Error(
-                    "MethodNotAllowed", Method=x.method, ResourceType="DeleteMarker", headers=headers
-                )
-            headers = latest_marker(marker)
-    if version is not None and (version != NULL_VERSION or VERSIONING in bucket.documents):
-        return S3Error("NoSuchVersion", Key=key, VersionId=version)
-    return S3Error("NoSuchKey", Key=key, headers=headers)
+    if marker is not None:
+        if version is not None or x.operation.name in _NOT_ALLOWED_ON_MARKERS:
+            headers = named_marker(marker)
+            return S3Error("MethodNotAllowed", Method=x.method, ResourceType="DeleteMarker", headers=headers)
+        return S3Error("NoSuchKey", Key=key, headers=latest_marker(marker))
+
+    # In a bucket that never had versioning, the version `null` is the key itself.
+    if version is None or (version == NULL_VERSION and VERSIONING not in bucket.documents):
+        return S3Error("NoSuchKey", Key=key)
+    return S3Error("NoSuchVersion", Key=key, VersionId=version)
 
 
 # --- copy sources, and keys in the body -------------------------------------------------------------
@@ -318,41 +370,49 @@ async def load_source(x: Exchange) -> CopySource:
     permission = x.operation.source
     metadata = x.services.metadata
     assert permission is not None
+
     header = x.headers.get("x-amz-copy-source", "")
-    address = await _in_dialect(x, parse_copy_source(header))
+    address = await _with_stored_key(x, parse_copy_source(header))
     if address.version is not None:
         check_version_id(address.version)
     bucket, record = await metadata.object(address.bucket, address.key, address.version)
+
     if record is None and "+" in header:
-        address = await _in_dialect(x, parse_copy_source(header, literal_plus=True))
+        # A `+` means a space, but some clients do not encode a literal one.
+        address = await _with_stored_key(x, parse_copy_source(header, literal_plus=True))
         bucket, record = await metadata.object(address.bucket, address.key, address.version)
-        # A policy with a condition about the source has allowed the copy of another key.
+        # Conditions about the source have only seen the key with spaces, so the write is authorized again.
         x.headers = {**x.headers, "x-amz-copy-source": header.replace("+", "%2B")}
         if not await _allowed(x, x.operation.permission, x.bucket, None, x.upload, x.key):
             raise denied(x)
+
     if bucket is None:
-        raise await _missing_bucket(x, address.bucket)
+        raise await _missing_bucket_error(x, address.bucket)
     check_payer(x, bucket)
     _check_owner(x, bucket, "x-amz-source-expected-bucket-owner")
+
     if record is None:
-        error = await _missing(x, permission, bucket, address.key, address.version)
-        error.headers.clear()  # they would refer to the copy
+        error = await _missing_key_error(x, permission, bucket, address.key, address.version)
+        error.headers.clear()  # they describe the source, but the client would apply them to the copy
         if error.code == "MethodNotAllowed":
             raise S3Error("InvalidRequest", _MARKER_AS_SOURCE)
         raise error
+
     if not await _allowed(x, permission, bucket, record, None, address.key, address.version):
         raise denied(x)
     x.source = CopySource(bucket=bucket, object=record, version=address.version)
     return x.source
 
 
-async def _in_dialect(x: Exchange, address: SourceAddress) -> SourceAddress:
-    """The copy source with its stored key. A condition about the source must allow both spellings."""
+async def _with_stored_key(x: Exchange, address: SourceAddress) -> SourceAddress:
+    """The copy source with its key as the dialect stores it. Raises S3Error."""
     key = stored_key(x.services.dialect, address.key)
     if key == address.key:
         return address
     if not key:
         raise invalid_argument("Invalid copy source object key", "x-amz-copy-source", address.key)
+
+    # A condition about the source must allow both spellings, or the client could choose one that evades it.
     facts = {"s3:x-amz-copy-source": f"{address.bucket}/{key}"}
     if not await _allowed(x, x.operation.permission, x.bucket, None, x.upload, x.key, facts=facts):
         raise denied(x)
@@ -366,10 +426,7 @@ async def authorize_key(
     facts: Mapping[str, str | None] | None = None,
     record: ObjectRecord | None = None,
 ) -> None:
-    """Authorize a request for a key, or ``facts`` about it, from its body. Raises S3Error AccessDenied.
-
-    ``facts``: as in :class:`bleepstore.exchange.Access`.
-    """
+    """Authorize a request for a key, or ``facts`` about it, from its body. Raises S3Error AccessDenied."""
     if not await _allowed(x, x.operation.permission, x.bucket, record, None, key, version, facts):
         raise denied(x)
 
@@ -392,7 +449,7 @@ async def authorize_bucket(
 ) -> None:
     """Check another permission for ``x.bucket``, or for the bucket that the request creates.
 
-    ``facts``: as in :class:`bleepstore.exchange.Access`. Raises S3Error AccessDenied.
+    Raises S3Error AccessDenied.
     """
     if not await _allowed(x, permission, x.bucket, facts=facts):
         raise denied(x)
@@ -404,8 +461,10 @@ async def may_list(x: Exchange, bucket: BucketRecord, key: str) -> bool:
 
 
 async def may_list_all_buckets(x: Exchange) -> bool:
-    """Whether ListBuckets shows all buckets. With ``lists_usable_buckets``, it runs without permission."""
-    return x.services.dialect is None or await _allowed(x, x.operation.permission, None)
+    """Whether ListBuckets shows all buckets, and not only those that the client may use."""
+    if x.services.dialect is None:
+        return True  # `authorize` has required the permission, which only `lists_usable_buckets` waives
+    return await _allowed(x, x.operation.permission, None)
 
 
 async def may_use(x: Exchange, bucket: BucketRecord) -> bool:
@@ -417,15 +476,20 @@ async def may_use(x: Exchange, bucket: BucketRecord) -> bool:
 async def _may_probe(x: Exchange, bucket: BucketRecord, key: str | None) -> bool:
     """Whether a user or a session that may not list may still find out if the bucket or this key exists."""
     if x.identity.user is None and not x.identity.limits:
-        return False
+        return False  # the caller has no policies of its own
+
+    # An explicit deny of the ordinary listing also forbids the probe.
     access = Access(identity=x.identity, permission=MAY_LIST, bucket=bucket, exchange=x)
     access.facts = {"s3:prefix": key}
     if await decide(access) is Decision.DENY:
         return False
+
+    # No real listing has this value of `s3:max-keys`, so a policy can allow it without showing any keys.
     access.facts = {"s3:prefix": key, "s3:max-keys": NO_LISTING}
     if await decide(access) is not _ALLOW:
         return False
-    x.refusal = ""
+
+    x.refusal = ""  # the refused listing before this probe has set it
     return True
 
 
@@ -453,10 +517,7 @@ async def may(
     facts: Mapping[str, str | None] | None = None,
     bucket: BucketRecord | None = None,
 ) -> bool:
-    """Whether the client has another permission for a key than that of the operation.
-
-    ``facts``: as in :class:`bleepstore.exchange.Access`. ``bucket``: by default ``x.bucket``.
-    """
+    """Whether the client has an additional permission for a key in ``bucket``, by default ``x.bucket``."""
     return await _allowed(x, permission, bucket or x.bucket, record, None, key, version, facts)
 
 
@@ -474,8 +535,9 @@ async def _allowed(
     facts: Mapping[str, str | None] | None = None,
 ) -> bool:
     """Ask the authorizers. If the result is ``False``, ``x.refusal`` has the reason."""
+    identity = x.authentication.identity
     access = object.__new__(Access)  # three times as fast as a call with keywords
-    access.identity = identity = x.authentication.identity
+    access.identity = identity
     access.permission = permission
     access.exchange = x
     access.facts = facts
@@ -486,9 +548,12 @@ async def _allowed(
     access.version = version
     access.key_prefix = None
     access.rule = ""
+
+    # The access key counts as used even if the request is refused.
     if identity.user is not None:
         assert x.services.users is not None
         x.services.users.note_use(identity.access_key, x.operation.service, x.now)
+
     if await decide(access) is _ALLOW:
         return True
     x.refusal = refusal(access)
@@ -496,13 +561,14 @@ async def _allowed(
 
 
 def denied(x: Exchange, headers: Mapping[str, str] | None = None, hidden: str = "") -> S3Error:
-    """The error for the last refused question. The log has the reason, and as on AWS users get it too.
+    """The AccessDenied for ``x.refusal``. The log has this reason, and as on AWS, users also get it.
 
     ``hidden``: the beginning of the reason, which only administrators may know.
     """
     message = refusal_message(x.identity, x.refusal)
-    if x.identity.service is not None:
+    if x.identity.service is not None:  # the server itself is the caller
         message = f"The destination refuses the replica: {x.refusal}"
+
     error = DeniedAccess("AccessDenied", message, headers=headers)
     error.evidence = evidence_of(x)
     error.add_note(hidden + x.refusal)

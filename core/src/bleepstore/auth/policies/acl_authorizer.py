@@ -1,20 +1,26 @@
-"""The built-in authorizer for owners and ACLs.
+"""The built-in authorizer for owners and access control lists (ACLs)."""
 
-Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-alternatives-guidelines.html
-The owner of a bucket may do everything with the bucket, and remove every object in it. The owner of an
-object decides what its ACL grants. Only the account that began a multipart upload may upload its parts and
-complete it; the owner of the bucket may also list and abort them. The first account, which administers the
-server, may do all that the owner of a bucket or an object may. Where ACLs are disabled
-(``acl_controls``), the owner of the bucket owns all objects, and others have no rights.
-"""
+# An *authorizer* votes on an access. This one allows or abstains, and never denies. If it abstains, the
+# request is refused unless another authorizer, such as that of bucket policies, allows it.
+#
+# `permission.on` says whether the ACL of the bucket or of the object decides, and `permission.right` which
+# grant it must have. Two values are not grants: every signed request has SIGNED, and only owners have OWNER.
+#
+# - The owner of a bucket may do everything with the bucket, and remove every object in it. To read an object
+#   of another account, it needs a grant in the ACL of that object.
+# - The root account may do all that the owner of a bucket or an object may (`Account.acts_as`).
+# - Only the account that began a multipart upload may upload its parts and complete it. The owner of the
+#   bucket may also list its parts and abort it.
+# - If ACLs are disabled, the owner of the bucket owns all objects, and grants have no effect.
+#
+# Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-alternatives-guidelines.html
 
 from __future__ import annotations
 
-from bleepstore.access import AclRight, Decision, Permission, Scope
+from bleepstore.access import AclRight, Decision, Scope
 from bleepstore.auth.policies.acl import ALL_USERS, AUTHENTICATED_USERS, decode, is_public
 from bleepstore.auth.policies.acl_controls import CONTROLS, ENFORCED, ownership, public_access
 from bleepstore.exchange import Access, Authorizer
-from bleepstore.metadata import UploadRecord
 
 _ALLOW = Decision.ALLOW
 _ABSTAIN = Decision.ABSTAIN
@@ -22,10 +28,11 @@ _SIGNED = AclRight.SIGNED
 _OWNER = AclRight.OWNER
 _WRITE = AclRight.WRITE
 _BUCKET = Scope.BUCKET
-_OF_BUCKET_OWNERS = frozenset(
+_UPLOAD_ACTIONS_OF_OWNERS = frozenset(
     {"s3:AbortMultipartUpload", "s3:GetIncompleteUpload", "s3:ListMultipartUploadParts"}
 )
-"""https://docs.aws.amazon.com/AmazonS3/latest/userguide/mpuoverview.html#mpuAndPermissions"""
+"""The actions that the owner of a bucket has for the uploads of other accounts:
+https://docs.aws.amazon.com/AmazonS3/latest/userguide/mpuoverview.html#mpuAndPermissions"""
 
 
 class AclAuthorizer(Authorizer):
@@ -35,63 +42,79 @@ class AclAuthorizer(Authorizer):
         self._acls = acls
 
     async def authorize(self, access: Access) -> Decision:
-        acls = self._acls
-        public = True
+        acls_enabled = self._acls
+        ignore_public_acls = False
+
+        # The bucket's Object Ownership and Block Public Access (the CONTROLS), or a dialect such as MinIO's,
+        # can change these defaults. Most buckets have none of them, and skip the two reads.
         bucket = access.bucket
         services = access.exchange.services
         if bucket is not None and (services.dialect is not None or not CONTROLS.isdisjoint(bucket.documents)):
-            acls = await ownership(services, bucket) != ENFORCED
-            public = not (await public_access(services, bucket)).ignore_public_acls
-        return _ALLOW if _allows(access, acls=acls, public=public) else _ABSTAIN
+            acls_enabled = await ownership(services, bucket) != ENFORCED
+            block = await public_access(services, bucket)
+            ignore_public_acls = bool(block.ignore_public_acls)
+
+        if _allows(access, acls_enabled=acls_enabled, ignore_public_acls=ignore_public_acls):
+            return _ALLOW
+        return _ABSTAIN
 
     async def could_allow(self, access: Access) -> bool:
-        """An ACL applies to all keys: an account that may write to the bucket may delete any object."""
+        # The bucket's ACL applies to all keys: an account that may write to the bucket may delete any object.
         return await self.authorize(access) is _ALLOW
 
 
-def _allows(access: Access, *, acls: bool, public: bool) -> bool:
-    """``acls``: ACLs are enabled. ``public``: public ACLs have an effect (Block Public Access)."""
-    account = access.identity.account
-    me = account.id if account is not None else None
+def _allows(access: Access, *, acls_enabled: bool, ignore_public_acls: bool) -> bool:
+    """Whether the caller has the permission as an owner, or by a grant."""
+    account = access.identity.account  # None for an anonymous caller
+    caller_id = account.id if account is not None else None
     permission = access.permission
-    bucket = access.bucket
     if permission.right is _SIGNED:
-        return me is not None
+        return caller_id is not None
+
+    bucket = access.bucket
     if bucket is None:
         return False
     owns_bucket = account is not None and account.acts_as(bucket.owner)
-    if access.upload is not None and not _takes_part(permission, access.upload, me, owns=owns_bucket):
-        return False
-    if permission.on is _BUCKET or not acls:
+
+    # This comes before the rules for owners, because not even they may write to another account's upload.
+    if access.upload is not None:
+        is_initiator = caller_id is not None and caller_id == access.upload.initiator
+        owner_manages_upload = owns_bucket and permission.action in _UPLOAD_ACTIONS_OF_OWNERS
+        if not (is_initiator or owner_manages_upload):
+            return False
+
+    # Owners need no grant. For other callers, find the ACL that decides.
+    if permission.on is _BUCKET or not acls_enabled:
         if owns_bucket:
             return True
         if access.version is not None and permission.right is _WRITE:
             return False  # writers can hide an object, but only the owner can remove a version permanently
-        stored = bucket.acl
+        acl = bucket.acl
     else:
-        found = access.object
-        if found is None:
+        record = access.object
+        if record is None:
             return owns_bucket
-        if account is not None and account.acts_as(found.properties.owner):
+        if account is not None and account.acts_as(record.properties.owner):
             return True
         if permission.right is _OWNER:
             return owns_bucket
-        stored = found.properties.acl
-    if not acls or stored is None or permission.right is _OWNER or (not public and is_public(stored)):
+        acl = record.properties.acl
+
+    if not acls_enabled or permission.right is _OWNER:
         return False
-    return _granted(stored, permission.right.value, me)
+    if acl is None:
+        return False  # the default ACL is private, and is not stored
+    if ignore_public_acls and is_public(acl):
+        return False  # the whole ACL is ignored, including its grants to single accounts
+    return _is_granted(acl, permission.right.value, caller_id)
 
 
-def _takes_part(permission: Permission, upload: UploadRecord, me: str | None, *, owns: bool) -> bool:
-    return (me is not None and me == upload.initiator) or (owns and permission.action in _OF_BUCKET_OWNERS)
-
-
-def _granted(stored: bytes, right: str, me: str | None) -> bool:
-    return any(
-        grant.permission in (right, "FULL_CONTROL")
-        and (
-            grant.grantee == ALL_USERS
-            or (me is not None and (grant.grantee == AUTHENTICATED_USERS or grant.grantee == me))
-        )
-        for grant in decode(stored).grants
-    )
+def _is_granted(acl: bytes, needed: str, caller_id: str | None) -> bool:
+    for grant in decode(acl).grants:
+        if grant.permission not in (needed, "FULL_CONTROL"):
+            continue
+        if grant.grantee == ALL_USERS:
+            return True
+        if caller_id is not None and grant.grantee in (AUTHENTICATED_USERS, caller_id):
+            return True
+    return False

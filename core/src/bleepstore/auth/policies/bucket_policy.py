@@ -1,7 +1,20 @@
-"""Bucket policies: their principals, actions and resources.
+"""Reads the JSON of a bucket policy into a ``Policy``, which then decides about requests.
+
+A *principal* is a caller that a statement names. A *binding* has the ids of the users that a policy named
+when it was put, so that a new user with the name of a deleted one gets no access. A *dialect*, such as
+MinIO's, can rewrite the statements before they are read.
+
+:func:`check` reads a new policy for PutBucketPolicy. It refuses with MalformedPolicy:
+
+- more than 20 KB, an element that is not supported, or ``Allow`` with ``NotPrincipal``;
+- an unknown action, a resource outside of this bucket, or a statement whose actions fit none of its
+  resources;
+- without a dialect, also an unknown principal, or a condition key that the actions do not have.
+
+A policy is stored as it was put, and :func:`compile_policy` reads it for requests. It skips the size and the
+last two checks: a policy must stay in effect after one of its principals is removed.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-language-overview.html
-A policy is stored as it was put. PutBucketPolicy rejects a policy with elements that are not supported.
 """
 
 from __future__ import annotations
@@ -42,10 +55,11 @@ INVALID_PRINCIPAL = "Invalid principal in policy"
 _ORIGIN = "the bucket policy"
 _ACTIONS = Names(ACTIONS)
 _PRINCIPALS = frozenset({"Principal", "NotPrincipal"})
-_USER = re.compile(r"arn:aws:iam::([^:]*):(?:(root)|user/(.+))")
-_OF_ACCOUNT = re.compile(r"arn:aws[a-z-]*:s3[a-z-]*:[a-z0-9*-]*:[0-9]{12}:")
+_PRINCIPAL_ARN = re.compile(r"arn:aws:iam::(?P<account>[^:]*):(?:(?P<root>root)|user/(?P<user>.+))")
+_ACCOUNT_RESOURCE = re.compile(r"arn:aws[a-z-]*:s3[a-z-]*:[a-z0-9*-]*:[0-9]{12}:")
 """A resource of S3 that is not a bucket or an object, such as an access point."""
 _NO_RESOURCE = wildcard("")
+"""Stands for such a resource, and matches no request."""
 _SERVICE = re.compile(r"[a-z0-9.-]+\.amazonaws\.com(\.cn)?")
 
 
@@ -64,9 +78,8 @@ def check(
     """
     if len(document) > MAX_DOCUMENT_BYTES:
         raise malformed("Policies must not be larger than 20 KB")
-    return _read(
-        document, bucket, _Principals(accounts, None, strict=dialect is None, any_name=any_name), dialect
-    )
+    principals = _Principals(accounts, binding=None, strict=dialect is None, any_name=any_name)
+    return _read(document, bucket, principals, dialect)
 
 
 def compile_policy(
@@ -78,50 +91,62 @@ def compile_policy(
 ) -> Policy:
     """Read a stored policy. A principal that no longer exists matches no one.
 
-    Invented names match nothing. Only a lenient server stores them; in others, :func:`check` refuses them.
+    Names that tests invent also match nothing. Only a lenient test server stores them (``any_name``).
     """
     principals = _Principals(accounts, binding, strict=False, any_name=True)
     return _read(with_original_sids(document), bucket, principals, dialect)
 
 
 def _read(document: bytes, bucket: str, principals: _Principals, dialect: Dialect | None) -> Policy:
-    if (
-        dialect is None
-        or (rewritten := dialect.policy_statements(read_root(document.lstrip()), of_bucket=True)) is None
-    ):
-        return read_policy(
-            document, lambda item: _statement(item, bucket, principals), _ORIGIN, unique_sids=False
-        )
+    def read_statement(item: dict[str, Any]) -> Statement:
+        return _read_statement(item, bucket, principals)
 
-    def statement(item: dict[str, Any]) -> Statement:
-        read = _statement(item, bucket, principals)
-        is_general = read.allow or (EVERYONE in read.principals and not read.not_principal)
-        return replace(read, skips_first_account=is_general and not dialect.bucket_policy_for_users)
+    rewritten = None
+    if dialect is not None:
+        rewritten = dialect.policy_statements(read_root(document.lstrip()), of_bucket=True)
+    if dialect is None or rewritten is None:
+        return read_policy(document, read_statement, _ORIGIN, unique_sids=False)
 
-    return read_rewritten(rewritten, statement, _ORIGIN, dialect)
+    def read_dialect_statement(item: dict[str, Any]) -> Statement:
+        statement = read_statement(item)
+        if dialect.bucket_policy_for_users:
+            return statement
+        # In this dialect, allows and denies for everyone do not apply to the root account and its users.
+        is_for_everyone = EVERYONE in statement.principals and not statement.not_principal
+        return replace(statement, skips_first_account=statement.allow or is_for_everyone)
+
+    return read_rewritten(rewritten, read_dialect_statement, _ORIGIN, dialect)
 
 
-def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> Statement:
+def _read_statement(item: dict[str, Any], bucket: str, principals: _Principals) -> Statement:
+    # This also checks `Effect`, so it comes before that element is used.
     conditions = read_conditions_of(item, _PRINCIPALS, about="bucket")
     principal, not_principal = read_element(item, "Principal")
     allow = item["Effect"] == "Allow"
     if allow and not_principal:
         # IAM advises against it: it would allow everyone else, including anonymous callers.
         raise malformed("Allow with NotPrincipal is not supported")
-    actions = read_patterns(item, "Action", _action)
+
+    actions = read_patterns(item, "Action", _read_action)
     resources = read_patterns(
-        item, "Resource", lambda text: _resource(text, bucket, any_name=principals.any_name)
+        item, "Resource", lambda text: _read_resource(text, bucket, any_name=principals.any_name)
     )
-    about = _about(actions, resources, bucket)
-    is_invented = _NO_RESOURCE in resources.patterns
-    if not (actions.negated or resources.negated or about or is_invented):
+    applicable_actions = _applicable_actions(actions, resources, bucket)
+    has_invented_resource = _NO_RESOURCE in resources.patterns
+    is_negated = actions.negated or resources.negated
+    if not (applicable_actions or is_negated or has_invented_resource):
         raise malformed("Action does not apply to any resource(s) in statement")
-    if principals.strict and not is_invented:
-        named = {pattern.text for pattern in actions.patterns if not actions.negated}
+
+    if principals.strict and not has_invented_resource:
+        # Each condition key must exist for some action, and for each one that is named without a wildcard.
+        named_actions = set()
+        if not actions.negated:
+            named_actions = {pattern.text for pattern in actions.patterns} & applicable_actions
         try:
-            check_actions(conditions, about, named & about)
+            check_actions(conditions, applicable_actions, named_actions)
         except InvalidCondition as mismatch:
             raise malformed(str(mismatch)) from None
+
     return Statement(
         allow=allow,
         principals=frozenset(principals.read(principal)),
@@ -129,30 +154,36 @@ def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> St
         actions=actions,
         resources=resources,
         conditions=conditions,
+        # A policy that an older release has stored keeps that release's meaning of `NotPrincipal`.
         excepts_user_alone=principals.binding is None or principals.binding.older,
         services=_services(principal),
     )
 
 
 def needs_watch_level(policy: Policy) -> bool:
-    """Whether releases before feature level 13 cannot read it, because of one of its actions."""
+    """Whether releases before feature level 13 cannot read it: an action matches only ``LISTEN``."""
     patterns = (pattern for statement in policy.statements for pattern in statement.actions.patterns)
     return any(_ACTIONS.matching([pattern]) == {LISTEN.lower()} for pattern in patterns)
 
 
 def _services(principal: Any) -> frozenset[str]:
     """The services in a valid ``Principal`` or ``NotPrincipal``."""
-    names = principal.get("Service") if isinstance(principal, dict) else None
-    return frozenset(() if names is None else read_texts(names, "Principal"))
+    if not isinstance(principal, dict) or principal.get("Service") is None:
+        return frozenset()
+    return frozenset(read_texts(principal["Service"], "Principal"))
 
 
-def _about(actions: PatternSet, resources: PatternSet, bucket: str) -> set[str]:
+def _applicable_actions(actions: PatternSet, resources: PatternSet, bucket: str) -> set[str]:
     """The actions that apply to one of the resources: to the bucket, or to objects in it."""
-    has_keys = resources.has_keys()
-    has_bucket = resources.has(ARN + bucket)
     matching = _ACTIONS.matching(actions.patterns)
-    named = set(ACTIONS) - matching if actions.negated else matching
-    return {action for action in named if (has_keys if action in OBJECT_ACTIONS else has_bucket)}
+    included = set(ACTIONS) - matching if actions.negated else matching
+
+    applicable: set[str] = set()
+    if resources.has_keys():
+        applicable.update(action for action in included if action in OBJECT_ACTIONS)
+    if resources.has(ARN + bucket):
+        applicable.update(action for action in included if action not in OBJECT_ACTIONS)
+    return applicable
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +193,7 @@ class _Principals:
     accounts: Accounts
     binding: Binding | None
     strict: bool
-    """Reject names that no account or user has."""
+    """Reject names that no account or user has, and condition keys that do not fit the actions."""
     any_name: bool
     """Accept the names that tests invent, even with ``strict``. A stored policy may have them."""
 
@@ -171,60 +202,94 @@ class _Principals:
         if value == EVERYONE:
             yield EVERYONE
             return
-        kinds = {"AWS", "CanonicalUser", "Service", *(["Federated"] if self.any_name else [])}
+
+        kinds = {"AWS", "CanonicalUser", "Service"}
+        if self.any_name:
+            kinds.add("Federated")
         if not isinstance(value, dict) or not value or value.keys() - kinds:
             raise malformed(INVALID_PRINCIPAL)
+
         for kind, names in value.items():
             for name in read_texts(names, "Principal"):
-                if kind == "Federated":
+                if kind == "Federated" or _is_service(kind, name):
+                    continue  # it is valid, but is neither an account nor a user
+                if kind == "AWS" and name == EVERYONE:
+                    yield EVERYONE
                     continue
-                if _SERVICE.fullmatch(name) if kind == "Service" else is_service_account(name):
-                    continue  # a service, and not an account
-                found = EVERYONE if name == EVERYONE and kind == "AWS" else self._find(name)
-                if found is not None:
-                    yield found
+
+                principal_id = self._find(name)
+                if principal_id is not None:
+                    yield principal_id
                 elif self.strict and not self.any_name:
                     raise no_principal(name, kind)
 
     def _find(self, name: str) -> str | None:
-        """The canonical id for a name, which is an id, a number or an access key, alone or in an ARN.
+        """The id of the account or user with this name, or ``None`` if the name is unknown.
 
-        The ARN of a user of the first account means the user to whom the policy is bound.
+        An account is named by its canonical id, its number or its access key, alone or in an ARN.
         """
-        accounts = self.accounts
-        binding = self.binding
-        if binding is not None and name in binding.users:
-            return binding.users[name]
-        account = accounts.by_id(name) or accounts.by_number(name)
-        match = _USER.fullmatch(name)
-        if account is None and match is not None and match[2]:
-            account = accounts.by_id(match[1]) or accounts.by_number(match[1])
-        elif account is None:
-            pair = accounts.credentials(match[3] if match is not None else name)
-            if pair is None and match is not None and match[1] == accounts.first.number:
-                return name if binding is None else None
-            account = pair[0] if pair is not None else None
-        return account.id if account is not None else None
+        # The binding comes first, so that a name keeps the meaning that it had when the policy was put.
+        if self.binding is not None and name in self.binding.users:
+            return self.binding.users[name]
+
+        account_id = self._by_id_or_number(name)
+        if account_id is not None:
+            return account_id
+
+        arn = _PRINCIPAL_ARN.fullmatch(name)
+        if arn is None:
+            return self._by_access_key(name)
+        if arn["root"]:
+            return self._by_id_or_number(arn["account"])
+        account_id = self._by_access_key(arn["user"])
+        if account_id is not None:
+            return account_id
+
+        # Only the root account has users. Until the policy has a binding, the ARN stands for the user's id.
+        if self.binding is None and arn["account"] == self.accounts.first.number:
+            return name
+        return None
+
+    def _by_id_or_number(self, name: str) -> str | None:
+        account = self.accounts.by_id(name) or self.accounts.by_number(name)
+        return None if account is None else account.id
+
+    def _by_access_key(self, access_key: str) -> str | None:
+        credentials = self.accounts.credentials(access_key)
+        if credentials is None:
+            return None
+        account, _ = credentials
+        return account.id
 
 
-def _action(text: str) -> Wildcard:
+def _is_service(kind: str, name: str) -> bool:
+    """Whether a principal is a service of AWS. Some services are named as accounts or users."""
+    if kind == "Service":
+        return _SERVICE.fullmatch(name) is not None
+    return is_service_account(name)
+
+
+def _read_action(text: str) -> Wildcard:
     pattern = wildcard(text.lower())
     if text != "*" and not _ACTIONS.has_match(pattern):
         raise malformed("Policy has invalid action")
     return pattern
 
 
-def _resource(text: str, bucket: str, *, any_name: bool) -> Wildcard:
-    if any_name and _OF_ACCOUNT.match(text):
+def _read_resource(text: str, bucket: str, *, any_name: bool) -> Wildcard:
+    """Read a resource, which must be able to match this bucket or objects in it."""
+    if any_name and _ACCOUNT_RESOURCE.match(text):
         return _NO_RESOURCE
-    name, slash, _ = text.removeprefix(ARN).partition("/")
-    buckets = pattern_of(name)
-    if not text.startswith(ARN) or not buckets.matches(bucket):
-        if slash or "*" not in buckets.text or not text.startswith(ARN):
-            raise malformed("Policy has invalid resource")
-        # Without a slash the wildcard may reach into the keys: BUCKET*
-        if not buckets.matches(f"{bucket}/"):
-            raise malformed("Policy has invalid resource")
+
+    bucket_part, slash, _ = text.removeprefix(ARN).partition("/")
+    buckets = pattern_of(bucket_part)
+    # Without a slash, a wildcard may reach into the keys: BUCKET*
+    may_include_keys = not slash and "*" in buckets.text
+    is_valid = text.startswith(ARN) and (
+        buckets.matches(bucket) or (may_include_keys and buckets.matches(f"{bucket}/"))
+    )
+    if not is_valid:
+        raise malformed("Policy has invalid resource")
     return pattern_of(text)
 
 

@@ -1,6 +1,15 @@
-"""The policy language of IAM: policies with their statements, and their decision about a request.
+"""The policy language of IAM: reads policies from JSON, and decides about a request by one policy.
 
-``bucket_policy`` reads the policies of buckets with it, and ``user_policy`` those of users.
+A policy is a list of *statements*, each an allow or a deny. A statement applies to a request (an ``Access``)
+if its *principals* include the caller, its patterns match the action and the resource, and all its conditions
+hold. The order of the statements does not change the decision:
+
+- DENY if any deny applies;
+- otherwise ALLOW if an allow applies to each action that the request needs;
+- otherwise ABSTAIN. The request is then refused, unless another policy or an ACL allows it.
+
+The functions ``read_*`` refuse invalid JSON, and unknown or missing elements, with MalformedPolicy.
+``bucket_policy`` reads the policies of buckets with them, and ``user_policy`` those of users.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-language-overview.html
 """
@@ -21,24 +30,28 @@ from bleepstore.exchange import Access
 from bleepstore.http.wildcards import MarkedWildcard, Wildcard
 from bleepstore.user_input.strict_json import InvalidJson, read_json
 
-VERSIONS = ("2008-10-17", "2012-10-17")
+_DEFAULT_VERSION = "2008-10-17"
+_CURRENT_VERSION = "2012-10-17"
+VERSIONS = (_DEFAULT_VERSION, _CURRENT_VERSION)
 EVERYONE = "*"
 _ALLOW = Decision.ALLOW
 _DENY = Decision.DENY
 _ABSTAIN = Decision.ABSTAIN
-_STATEMENT = frozenset({"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"})
+_STATEMENT_ELEMENTS = frozenset(
+    {"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"}
+)
 MAX_INDEXED_ACTIONS = 32
 """Maximum actions in the index of one policy. A simulation can ask about any number of actions."""
-_WIDEST = {4: 8, 6: 32}
+_MIN_PREFIX_LENGTH = {4: 8, 6: 32}
 """Shortest prefix of a network, by IP version. A public network with a shorter prefix counts as everyone."""
 _MAX_ADDRESSES = 4 << 24
 """Maximum number of public IPv4 addresses in all statements together: four of the widest networks."""
-_FIXED = frozenset(
+_CALLER_KEYS = frozenset(
     {"aws:principalorgid", "aws:sourceaccount", "aws:sourcearn", "aws:sourcevpc", "aws:sourcevpce"}
     | {"aws:userid", "aws:username"}
 )
 """Condition keys that limit a statement to specific callers, if they have a fixed value."""
-_PRIVATE = ipaddress.IPv6Network("fc00::/7")
+_PRIVATE_IPV6 = ipaddress.IPv6Network("fc00::/7")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,14 +79,15 @@ class PatternSet:
 
     def touches_prefix(self, prefix: str) -> bool:
         """Whether anything with this prefix is included. True if that is not certain."""
-        return not PatternSet(self.patterns, not self.negated).has_prefix(prefix)
+        complement = PatternSet(self.patterns, not self.negated)
+        return not complement.has_prefix(prefix)
 
 
 @dataclass(frozen=True, slots=True)
 class Statement:
     allow: bool
     principals: frozenset[str]
-    """Canonical ids, unique ids of users (their ARNs while the policy is not bound), or :data:`EVERYONE`."""
+    """Ids of accounts and users (ARNs until the users are bound to their ids), or :data:`EVERYONE`."""
     not_principal: bool
     """``NotPrincipal``: the statement applies to everyone except these. An account in the list does not
     include its users. A user with a permissions boundary is never excepted.
@@ -84,13 +98,13 @@ class Statement:
     resources: PatternSet
     conditions: tuple[Condition, ...]
     origin: str = ""
-    """``statement 2 (Private) of the bucket policy``"""
+    """Its name in explanations, such as ``statement 2 (Private) of the bucket policy``."""
     excepts_user_alone: bool = False
     """``NotPrincipal`` excepts a user even if the list lacks its account, as in older releases."""
     services: frozenset[str] = frozenset()
     """The services among the principals, such as ``s3.amazonaws.com``."""
     skips_first_account: bool = False
-    """It is about neither the first account nor its users (``Dialect.bucket_policy_for_users``)."""
+    """It applies to neither the root account nor its users (``Dialect.bucket_policy_for_users``)."""
 
     @property
     def has_special_characters(self) -> bool:
@@ -99,27 +113,39 @@ class Statement:
         return in_resources or any(condition.has_special_characters for condition in self.conditions)
 
     def names(self, access: Access) -> bool:
-        """Whether the statement is about the caller. An allow for everyone is not about the service."""
+        """Whether the statement is about the caller."""
         service = access.identity.service
         if service is not None:
+            # The server itself writes, for example a replica. "Everyone" includes it only in a deny.
             is_listed = not self.services.isdisjoint(service.names)
-            return (is_listed or (EVERYONE in self.principals and not self.allow)) is not self.not_principal
+            is_included = is_listed or (EVERYONE in self.principals and not self.allow)
+            if self.not_principal:
+                return not is_included
+            return is_included
+
         account = access.identity.account
         user = access.identity.user
-        if self.skips_first_account and (user is not None or (account and account.is_administrator)):
-            return False
+        if self.skips_first_account:
+            is_root_account = account is not None and account.is_administrator
+            if is_root_account or user is not None:  # all users belong to the root account
+                return False
         if EVERYONE in self.principals:
             return not self.not_principal
-        has_account = account is not None and account.id in self.principals
-        has_user = user is not None and (user.id in self.principals or user.arn in self.principals)
+
+        lists_account = account is not None and account.id in self.principals
+        lists_user = user is not None and (user.id in self.principals or user.arn in self.principals)
         if not self.not_principal:
-            return has_account or has_user
+            return lists_account or lists_user
+
+        # With `NotPrincipal`, the statement is about each caller that the list does not except.
         if user is None:
-            return not has_account
+            return not lists_account
         if user.boundary is not None:
             return True
-        # The list must have the user and its account. `decide` removes the account when it asks again.
-        return not (has_user and (has_account or account is None or self.excepts_user_alone))
+        # The list must have both the user and its account. The account is None if `decision.py` asks a second
+        # time, about the user alone. Its first question has checked the account.
+        is_excepted = lists_user and (lists_account or account is None or self.excepts_user_alone)
+        return not is_excepted
 
     def may_hold(self, access: Access) -> bool:
         """Whether the conditions can be met for at least one object key."""
@@ -132,22 +158,28 @@ class Statement:
         )
 
     def applies(self, access: Access, resource: str) -> bool:
-        """Whether the statement is about this request, if it is about its action.
-
-        With ``access.key_prefix``, an allow must be about all these objects, and a deny about any of them.
-        """
+        """Whether the caller, the resource and the conditions fit. The action is not compared here."""
         if not self.names(access):
             return False
+
+        # `if_unknown` is the result of a condition whose value is not known.
         if access.key_prefix is None:
             # Before the body is read, a condition about it is met for an allow, and not met for a deny.
-            matches = self.resources.has(resource)
+            has_resource = self.resources.has(resource)
             if_unknown = self.allow
+        elif self.allow:
+            # The access is about all objects with a prefix. An allow must certainly cover all of them.
+            has_resource = self.resources.has_prefix(resource.removesuffix("*"))
+            if_unknown = False
         else:
-            has = self.resources.has_prefix if self.allow else self.resources.touches_prefix
-            matches = has(resource.removesuffix("*"))
-            if_unknown = not self.allow
-        if not (matches and self.conditions):
-            return matches
+            # A deny applies if it could cover any of them.
+            has_resource = self.resources.touches_prefix(resource.removesuffix("*"))
+            if_unknown = True
+
+        if not has_resource:
+            return False
+        if not self.conditions:
+            return True
         return all(condition.holds(access, if_unknown=if_unknown) for condition in self.conditions)
 
 
@@ -157,7 +189,7 @@ class Policy:
 
     statements: tuple[Statement, ...]
     _by_action: dict[str, list[Statement]] = field(default_factory=dict, compare=False, repr=False)
-    """The statements about each action that was requested, so that a request compares no action."""
+    """The statements about each action that was requested, so that its patterns are matched only once."""
 
     def decide(
         self,
@@ -174,58 +206,81 @@ class Policy:
         """
         if resource is None:
             assert access.bucket is not None
-            resource = ARN + access.bucket.name + ("" if access.key is None else f"/{access.key}")
-        missing = ""
+            resource = ARN + access.bucket.name
+            if access.key is not None:
+                resource += f"/{access.key}"
+
+        # An action without an allow does not end the search. A later one may be denied, and unlike ABSTAIN,
+        # DENY overrides the allows of other policies and of ACLs.
+        missing_action = ""
         for action in needed:
             decision = self._decide_action(access, action, resource, may_allow=True)
             if decision is _DENY:
-                return decision
-            if decision is _ABSTAIN:
-                missing = missing or action
+                return _DENY
+            if decision is _ABSTAIN and not missing_action:
+                missing_action = action
         for action in related:
             if self._decide_action(access, action, resource, may_allow=False) is _DENY:
                 return _DENY
-        if missing and access.rule:
-            access.rule += f", but nothing allows {missing}"
-        return _ABSTAIN if missing else _ALLOW
+
+        if not missing_action:
+            return _ALLOW
+        if access.rule:
+            access.rule += f", but nothing allows {missing_action}"
+        return _ABSTAIN
 
     def _decide_action(self, access: Access, action: str, resource: str, *, may_allow: bool) -> Decision:
-        """The first deny that applies decides, otherwise the first allow. It becomes ``access.rule``."""
+        """Decide by the first deny that applies, or else by the first allow. It becomes ``access.rule``."""
         statements = self._by_action.get(action)
-        allowing = None
         if statements is None:
-            lower = action.lower()
-            statements = [statement for statement in self.statements if statement.actions.has(lower)]
+            lower_action = action.lower()
+            statements = [statement for statement in self.statements if statement.actions.has(lower_action)]
             if len(self._by_action) < MAX_INDEXED_ACTIONS:
                 self._by_action[action] = statements
+
+        first_allow = None
         for statement in statements:
             if not statement.allow:
                 if statement.applies(access, resource):
                     access.rule = f"{statement.origin} denies {action}"
                     return _DENY
-            elif may_allow and allowing is None and statement.applies(access, resource):
-                allowing = statement
-        if allowing is None:
+            elif may_allow and first_allow is None and statement.applies(access, resource):
+                first_allow = statement  # a later deny still wins
+
+        if first_allow is None:
             return _ABSTAIN
-        access.rule = f"{allowing.origin} allows {action}"
+        access.rule = f"{first_allow.origin} allows {action}"
         return _ALLOW
 
     def could_allow(self, access: Access, actions: Iterable[str]) -> bool:
         """Whether one of the actions could be allowed for at least one object or version."""
         assert access.bucket is not None
-        keys = f"{ARN}{access.bucket.name}/"
-        about = [statement for statement in self.statements if statement.names(access)]
-        allows = [s for s in about if s.allow and s.resources.has_keys() and s.may_hold(access)]
-        denies = [s for s in about if not s.allow and s.resources.has_prefix(keys) and s.must_hold(access)]
-        return any(
-            any(s.actions.has(action) for s in allows) and not any(s.actions.has(action) for s in denies)
-            for action in map(str.lower, actions)
-        )
+        all_keys = f"{ARN}{access.bucket.name}/"
+        about_caller = [statement for statement in self.statements if statement.names(access)]
+        allows_of_some_key = [
+            statement
+            for statement in about_caller
+            if statement.allow and statement.resources.has_keys() and statement.may_hold(access)
+        ]
+        denies_of_all_keys = [
+            statement
+            for statement in about_caller
+            if not statement.allow
+            and statement.resources.has_prefix(all_keys)
+            and statement.must_hold(access)
+        ]
+
+        for action in map(str.lower, actions):
+            has_allow = any(statement.actions.has(action) for statement in allows_of_some_key)
+            if has_allow and not any(statement.actions.has(action) for statement in denies_of_all_keys):
+                return True
+        return False
 
     @property
     def user_arns(self) -> frozenset[str]:
         """The ARNs of users in the policy, while they are not bound to ids."""
-        return frozenset(name for s in self.statements for name in s.principals if name.startswith("arn:"))
+        principals = (name for statement in self.statements for name in statement.principals)
+        return frozenset(name for name in principals if name.startswith("arn:"))
 
     @property
     def needs_key_level(self) -> bool:
@@ -242,32 +297,40 @@ class Policy:
         Authority: "The meaning of public" in
         https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html
         """
-        networks: list[ipaddress.IPv4Network] = []
+        public_networks: list[ipaddress.IPv4Network] = []
         for statement in self.statements:
-            if statement.allow and EVERYONE in statement.principals:
-                narrowing = [condition for condition in statement.conditions if _narrows(condition)]
-                if not narrowing:
-                    return True
-                if all(condition.key == "aws:sourceip" for condition in narrowing):
-                    networks += (n for n in narrowing[0].values if n.version == 4 and not n.is_private)
+            allows_everyone = statement.allow and EVERYONE in statement.principals
+            if not allows_everyone:
+                continue
+
+            narrowing = [condition for condition in statement.conditions if _narrows(condition)]
+            if not narrowing:
+                return True
+            if all(condition.key == "aws:sourceip" for condition in narrowing):
+                # A caller must meet all conditions, so the networks of the first are an upper bound.
+                for network in narrowing[0].values:
+                    if network.version == 4 and not network.is_private:
+                        public_networks.append(network)
+
         # Many small networks together can cover the whole Internet.
-        return sum(n.num_addresses for n in ipaddress.collapse_addresses(networks)) > _MAX_ADDRESSES
+        distinct_networks = ipaddress.collapse_addresses(public_networks)
+        return sum(network.num_addresses for network in distinct_networks) > _MAX_ADDRESSES
 
 
 def _narrows(condition: Condition) -> bool:
     """Whether a condition limits a statement about everyone to specific callers."""
     if condition.result_if_missing:
-        return False
+        return False  # every caller without this key meets it
     if condition.key == "aws:sourceip":
-        return condition.operator == "IpAddress" and not any(map(_wide, condition.values))
-    if condition.key not in _FIXED or condition.operator not in ("StringEquals", "ArnEquals"):
+        return condition.operator == "IpAddress" and not any(map(_is_wide, condition.values))
+    if condition.key not in _CALLER_KEYS or condition.operator not in ("StringEquals", "ArnEquals"):
         return False
     return all(not isinstance(value, Wildcard) or value.fixed for value in condition.values)
 
 
-def _wide(network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> bool:
-    private = isinstance(network, ipaddress.IPv6Network) and network.subnet_of(_PRIVATE)
-    return network.prefixlen < _WIDEST[network.version] and not private
+def _is_wide(network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> bool:
+    is_private = isinstance(network, ipaddress.IPv6Network) and network.subnet_of(_PRIVATE_IPV6)
+    return network.prefixlen < _MIN_PREFIX_LENGTH[network.version] and not is_private
 
 
 def read_root(document: bytes) -> dict[str, Any]:
@@ -285,40 +348,46 @@ def read_root(document: bytes) -> dict[str, Any]:
 
 
 def read_policy(
-    document: bytes, statement: Callable[[dict[str, Any]], Statement], origin: str, *, unique_sids: bool
+    document: bytes, read_statement: Callable[[dict[str, Any]], Statement], origin: str, *, unique_sids: bool
 ) -> Policy:
-    """Read a policy, with the function ``statement`` for each statement. Raises S3Error MalformedPolicy.
+    """Compile a policy. Raises S3Error MalformedPolicy.
 
-    ``origin``: the name of the policy in explanations of a decision. ``unique_sids``: a rule of IAM, which
-    S3 does not apply to the policies of buckets.
+    ``origin`` names the policy in explanations of a decision. ``unique_sids`` refuses repeated statement ids.
+    That is a rule of IAM, which S3 does not apply to the policies of buckets.
     """
     root = read_root(document)
-    if root.get("Version", VERSIONS[0]) not in VERSIONS:
+    version = root.get("Version", _DEFAULT_VERSION)
+    if version not in VERSIONS:
         raise malformed("The policy must contain a valid version string")
     unknown = root.keys() - {"Version", "Id", "Statement"}
     if unknown:
         raise malformed(f"Unknown field {min(unknown)[:128]}")
-    statements = root.get("Statement")
-    if isinstance(statements, dict):
-        statements = [statements]
-    if not isinstance(statements, list) or not statements:
+
+    items = root.get("Statement")
+    if isinstance(items, dict):
+        items = [items]
+    if not isinstance(items, list) or not items:
         raise malformed("Missing required field Statement")
-    if not all(isinstance(item, dict) for item in statements):
+    if not all(isinstance(item, dict) for item in items):
         raise malformed("Statement must be a list of objects")
-    read = []
-    for number, item in enumerate(statements, 1):
+
+    statements = []
+    for number, item in enumerate(items, 1):
         try:
-            read.append(replace(statement(item), origin=f"{statement_name(number, item)} of {origin}"))
+            statement = read_statement(item)
+            statements.append(replace(statement, origin=f"{statement_name(number, item)} of {origin}"))
         except S3Error as error:
             raise in_statement(error, number) from None
-    if root.get("Version") != VERSIONS[1] and any(item.has_special_characters for item in read):
+
+    if version != _CURRENT_VERSION and any(statement.has_special_characters for statement in statements):
         # On AWS, ${*} is then a wildcard between literal braces, which no author intends.
-        raise malformed(f'A policy with ${{*}}, ${{?}} or ${{$}} must have "Version": "{VERSIONS[1]}"')
-    # mc and Terraform write an empty Sid for every statement without one.
-    names = [item["Sid"] for item in statements if item.get("Sid")]
-    if unique_sids and len(set(names)) < len(names):
+        raise malformed(f'A policy with ${{*}}, ${{?}} or ${{$}} must have "Version": "{_CURRENT_VERSION}"')
+
+    # Empty ids may repeat: mc and Terraform write an empty Sid for every statement without one.
+    sids = [item["Sid"] for item in items if item.get("Sid")]
+    if unique_sids and len(set(sids)) < len(sids):
         raise malformed("Statement IDs (SID) in a single policy must be unique.")
-    return Policy(tuple(read))
+    return Policy(tuple(statements))
 
 
 def in_statement(error: S3Error, number: int) -> S3Error:
@@ -334,22 +403,23 @@ def statement_name(number: int, item: Mapping[str, Any]) -> str:
 
 def read_conditions_of(
     item: Mapping[str, Any],
-    more: frozenset[str] = frozenset(),
+    extra_elements: frozenset[str] = frozenset(),
     *,
     about: Subject,
     other_services: Set[str] = frozenset(),
 ) -> tuple[Condition, ...]:
-    """Read the conditions of a statement, and check its elements. ``more``: other elements it may have.
+    """Read the conditions of a statement, and check ``Effect``, ``Sid`` and the names of its elements.
 
     Raises S3Error MalformedPolicy.
     """
-    unknown = item.keys() - _STATEMENT - more
+    unknown = item.keys() - _STATEMENT_ELEMENTS - extra_elements
     if unknown:
         raise malformed(f"Unknown field {min(unknown)[:128]}")
     if item.get("Effect") not in ("Allow", "Deny"):
         raise malformed(f"Invalid effect: {str(item.get('Effect'))[:128]}")
     if not isinstance(item.get("Sid", ""), str):
         raise malformed("Statement IDs (SID) must be strings")
+
     block = item.get("Condition", {})
     allow = item["Effect"] == "Allow"
     try:
@@ -361,24 +431,36 @@ def read_conditions_of(
 def read_patterns(item: Mapping[str, Any], name: str, read: Callable[[str], Wildcard]) -> PatternSet:
     """Read the patterns of an element such as ``Action`` or ``NotAction``. Raises S3Error MalformedPolicy."""
     value, negated = read_element(item, name)
-    return PatternSet(tuple(map(read, read_texts(value, name))), negated)
+    patterns = tuple(read(text) for text in read_texts(value, name))
+    return PatternSet(patterns, negated)
 
 
 def read_element(item: Mapping[str, Any], name: str) -> tuple[Any, bool]:
     """The value of an element such as ``Action`` or ``NotAction``, and whether it is negated."""
-    if (name in item) == (f"Not{name}" in item):
-        raise malformed(f"Missing required field {name}")
-    return (item[name], False) if name in item else (item[f"Not{name}"], True)
+    negated_name = f"Not{name}"
+    if name in item and negated_name not in item:
+        return item[name], False
+    if negated_name in item and name not in item:
+        return item[negated_name], True
+    raise malformed(f"Missing required field {name}")  # the statement has neither, or both
 
 
 def read_texts(value: Any, name: str) -> list[str]:
-    listed = value if isinstance(value, list) else [value]
-    if not listed or not all(isinstance(text, str) for text in listed):
+    """Read the element ``name``, which has one string or a list of them. Raises S3Error MalformedPolicy."""
+    texts = value if isinstance(value, list) else [value]
+    if not texts or not all(isinstance(text, str) for text in texts):
         raise malformed(f"Policy has invalid {name.lower()}")
-    for text in listed:
-        if "${" in text and (name != "Resource" or variable_problem(text)):
-            raise malformed(variable_problem(text) or f"Policy has invalid {name.lower()}")
-    return listed
+
+    # Only a resource may have variables, and only ${*}, ${?} and ${$}, which stand for these characters.
+    for text in texts:
+        if "${" not in text:
+            continue
+        problem = variable_problem(text)
+        if problem:
+            raise malformed(problem)
+        if name != "Resource":
+            raise malformed(f"Policy has invalid {name.lower()}")
+    return texts
 
 
 def malformed(message: str, detail: str | None = None) -> S3Error:

@@ -1,9 +1,24 @@
-"""Signature Version 4: in the Authorization header, and in the query of a presigned URL.
+"""Finds out who signed a request with Signature Version 4: in a header, a presigned URL or a form."""
 
-Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
-The error messages are those of AWS, because people search for them. As on AWS, the reply has the canonical
-request and the string to sign, which help to find the mistake of a client. Neither contains a secret.
-"""
+# The *credential* is ACCESS_KEY/DAY/REGION/SERVICE/aws4_request. Its `Signer` has the identity, and the
+# signing key that is derived from the secret key. A `Claim` is a signature that is parsed, but not verified
+# yet. Its *payload* is the SHA-256 that the client gives for the body, or a word such as UNSIGNED-PAYLOAD.
+# This module neither reads the body nor checks permissions. `x` is the request.
+#
+# A request without a signature is anonymous, and is not refused here. A signed request is refused if:
+#
+# - the signature is malformed or of an unsupported kind, or is in both the header and the URL;
+# - the credential has the wrong day, region or service, or its access key or session token is not valid;
+# - the time of a signed header differs from the clock by more than 15 minutes (SKEW);
+# - a URL or a form is not valid yet, or has expired, which it does after a week at most;
+# - `host` or an `x-amz-` header is not signed (`_check_signed_headers` has the exceptions);
+# - the signature does not match.
+#
+# The error messages are those of AWS, because people search for them. As on AWS, the reply to a wrong
+# signature has the canonical request and the string to sign, which help to find the mistake of a client.
+# Neither contains a secret.
+#
+# Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
 
 from __future__ import annotations
 
@@ -29,8 +44,10 @@ from bleepstore.http.dates import parse_amz_date, parse_http_date
 
 WEEK = 604_800
 """Maximum lifetime of a presigned URL, in seconds."""
-TOKEN, QUERY_TOKEN = "x-amz-security-token", "X-Amz-Security-Token"
-"""The session token in a header or a form, and in a presigned URL."""
+TOKEN = "x-amz-security-token"  # noqa: S105
+"""The name of the session token in a header or a form."""
+QUERY_TOKEN = "X-Amz-Security-Token"  # noqa: S105
+"""The name of the session token in a presigned URL."""
 REGION_LOOKUPS = frozenset({"ListBuckets", "GetBucketLocation"})
 """Operations that clients sign for us-east-1 before they know the region of a bucket."""
 GLOBAL_SERVICES = frozenset({"iam", "sts"})
@@ -52,7 +69,13 @@ _USUAL_HEADER = re.compile(
 _HEX_DIGITS = "0123456789abcdefABCDEF"
 MAX_REPEATED_NAMES = 8
 """Repetitions in SignedHeaders. Each adds the whole value of a header to the canonical request."""
-_REQUIRED = {"X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"}
+_URL_PARAMETERS = {
+    "X-Amz-Credential",
+    "X-Amz-Date",
+    "X-Amz-Expires",
+    "X-Amz-SignedHeaders",
+    "X-Amz-Signature",
+}
 
 
 class SignatureV4(TimedAuthenticator):
@@ -61,22 +84,21 @@ class SignatureV4(TimedAuthenticator):
     def __init__(
         self, accounts: Accounts, region: str | None, version_2: Authenticator | None = None
     ) -> None:
-        """``region``: the only region that signatures may name; ``None``: any region.
-
-        ``version_2``: the authenticator for requests with Signature Version 2.
-        """
         self._accounts = accounts
         self._version_2 = version_2
+        """The authenticator for Signature Version 2. Without one, such requests are refused."""
         self._region = region
+        """The only region that signatures may name; ``None`` if they may name any."""
         self._signers = SignerCache()
         self._signing_key = lru_cache(maxsize=16)(signing_key)
-        """A wrong signature adds no signer to that cache, but its client usually repeats it."""
+        """Recent signing keys. A wrong signature adds no signer, but its client usually repeats it."""
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         """Return who signed; ``None`` for an anonymous request. Raises S3Error."""
         authorization = x.headers.get("authorization")
         query = x.query
-        if "X-Amz-Algorithm" in query or "X-Amz-Signature" in query or "X-Amz-Credential" in query:
+        is_presigned = "X-Amz-Algorithm" in query or "X-Amz-Signature" in query or "X-Amz-Credential" in query
+        if is_presigned:
             if authorization is not None:
                 raise _two_mechanisms(authorization)
             claim = await self._presigned(x)
@@ -89,21 +111,28 @@ class SignatureV4(TimedAuthenticator):
         elif authorization.startswith("AWS "):
             return await self._ask_version_2(x)
         else:
-            raise invalid_argument("Unsupported Authorization Type", "Authorization", _shown(authorization))
-        _check_signed(x, claim)
+            raise invalid_argument(
+                "Unsupported Authorization Type", "Authorization", _redacted(authorization)
+            )
+
+        _check_signed_headers(x, claim)
         try:
             plus_is_space = verify(x, claim)
         except S3Error as error:
             return self._mismatched(x, claim, error)
+
+        # A signer is cached only after the verification, so that clients without a key cannot fill the cache.
         signer = claim.signer
-        chunks = None
         if not signer.cached:
             self._signers.add(signer)
+
+        chunk_signer = None
         if claim.payload in _SIGNED_STREAMING:
-            chunks = RunningSignature(signer.key, claim.date, signer.scope, claim.signature)
+            # Each chunk of the body has its own signature, which is checked when the body is read.
+            chunk_signer = RunningSignature(signer.key, claim.date, signer.scope, claim.signature)
         return Authentication(
             identity=signer.identity,
-            chunk_signer=chunks,
+            chunk_signer=chunk_signer,
             signed_headers=signer.known,
             query_checksums_signed=claim.presigned,
             payload=claim.payload,
@@ -112,14 +141,15 @@ class SignatureV4(TimedAuthenticator):
         )
 
     def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:
-        """Refuse a wrong signature. A subclass can accept it."""
+        """Refuse a wrong signature. A lenient test server overrides this."""
         raise error
 
     async def _ask_version_2(self, x: Exchange) -> Authentication:
-        finding = await self._version_2.authenticate(x) if self._version_2 else None
-        if finding is None:
-            raise _signature_v2()
-        return finding
+        if self._version_2:
+            authentication = await self._version_2.authenticate(x)
+            if authentication is not None:
+                return authentication
+        raise _version_2_error()
 
     async def authenticate_form(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
         """Return who signed the policy of a form; ``None`` for a form without signature. Raises S3Error.
@@ -127,12 +157,15 @@ class SignatureV4(TimedAuthenticator):
         Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-authentication-HTTPPOST.html
         """
         if "x-amz-signature" not in fields:
-            if "awsaccesskeyid" in fields and "signature" in fields:
-                identity = await self._version_2.authenticate_form(x, fields) if self._version_2 else None
-                if identity is None:
-                    raise _signature_v2()
-                return identity
-            return None
+            is_version_2 = "awsaccesskeyid" in fields and "signature" in fields
+            if not is_version_2:
+                return None
+            if self._version_2:
+                identity = await self._version_2.authenticate_form(x, fields)
+                if identity is not None:
+                    return identity
+            raise _version_2_error()
+
         for name in ("policy", "x-amz-algorithm", "x-amz-credential", "x-amz-date"):
             if not fields.get(name):
                 message = f"Bucket POST must contain a field named '{name}'.  If it is specified, please "
@@ -140,23 +173,25 @@ class SignatureV4(TimedAuthenticator):
         if fields["x-amz-algorithm"] != ALGORITHM:
             message = "The X-Amz-Algorithm form field is not supported: it must be AWS4-HMAC-SHA256"
             raise invalid_argument(message, "x-amz-algorithm", fields["x-amz-algorithm"])
+
         token = fields.get(TOKEN, "")
-        signer = await self._signer(
-            x, fields["x-amz-credential"], token, "", fields["x-amz-date"], _malformed
-        )
+        date = fields["x-amz-date"]
+        signed_headers = ""  # a form signs only its policy
+        signer = await self._signer(x, fields["x-amz-credential"], token, signed_headers, date, _malformed)
         # A signing key is good for seven days, whatever the expiration of the policy.
-        self.check_lifetime(x, _form_date(signer.day, fields["x-amz-date"]), WEEK, {})
-        given = fields["x-amz-signature"].encode()
-        if not hmac.compare_digest(sign(signer.key, fields["policy"]).encode(), given):
-            keep_evidence(
-                x, FormClaim(signer.secret, fields["x-amz-signature"], fields["policy"], signer.scope)
-            )
+        self.check_lifetime(x, _form_date(signer.day, date), WEEK, {})
+
+        policy = fields["policy"]
+        signature = fields["x-amz-signature"]
+        if not hmac.compare_digest(sign(signer.key, policy).encode(), signature.encode()):
+            keep_evidence(x, FormClaim(signer.secret, signature, policy, signer.scope))
             raise S3Error(
                 "SignatureDoesNotMatch",
                 AWSAccessKeyId=signing_access_key(signer.identity),
-                StringToSign=fields["policy"],
-                SignatureProvided=fields["x-amz-signature"][:256],
+                StringToSign=policy,
+                SignatureProvided=signature[:256],
             )
+
         if not signer.cached:
             self._signers.add(signer)
         return signer.identity
@@ -164,80 +199,96 @@ class SignatureV4(TimedAuthenticator):
     # --- the Authorization header -----------------------------------------------------------------
 
     async def _header(self, x: Exchange, authorization: str) -> Claim:
-        usual = _USUAL_HEADER(authorization)
-        credential, signed, signature = usual.groups() if usual else _read_authorization(authorization)
-        date, at = _header_date(x)
+        """Read the claim in the Authorization header."""
+        usual_header = _USUAL_HEADER(authorization)
+        if usual_header:
+            credential, signed_headers, signature = usual_header.groups()
+        else:
+            credential, signed_headers, signature = _read_authorization(authorization)
+
+        date, signed_at = _header_date(x)
         token = x.headers.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
-        signer = await self._signer(x, credential, token, signed, date, _malformed)
-        if not -SKEW <= x.now - at <= SKEW:
-            self.check_clock(x, at, date)
+        signer = await self._signer(x, credential, token, signed_headers, date, _malformed)
+        if not -SKEW <= x.now - signed_at <= SKEW:
+            self.check_clock(x, signed_at, date)  # refuses, unless a test server overrides it
+
         payload = x.headers.get("x-amz-content-sha256")
         if payload is None:
             raise S3Error("InvalidRequest", "Missing required header for this request: x-amz-content-sha256")
         if payload not in _USUAL_PAYLOADS:
             _check_payload(payload)
-        return Claim(signer, date, signature, payload, False)
+        return Claim(signer, date, signature, payload, False)  # not presigned
 
     # --- the presigned URL ------------------------------------------------------------------------
 
     async def _presigned(self, x: Exchange) -> Claim:
+        """Read the claim in the query."""
         query = x.query
         if query.get("X-Amz-Algorithm") != ALGORITHM:
-            raise _parameters('X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"')
-        if not query.keys() >= _REQUIRED:
-            raise _parameters(
+            raise _query_error('X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"')
+        if not query.keys() >= _URL_PARAMETERS:
+            raise _query_error(
                 "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, "
                 "X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters."
             )
-        expires = _expires(query["X-Amz-Expires"])
+
+        expires = _read_expires(query["X-Amz-Expires"])
         date = query["X-Amz-Date"]
-        at = parse_amz_date(date)
-        if at is None:
-            raise _parameters("X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"")
+        signed_at = parse_amz_date(date)
+        if signed_at is None:
+            raise _query_error("X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"")
+
         token = query.get(QUERY_TOKEN) or x.headers.get(TOKEN, "")
         signer = await self._signer(
             x, query["X-Amz-Credential"], token, query["X-Amz-SignedHeaders"], date, _bad_credential
         )
-        if not at <= x.now < at + expires * 1000:
-            self.check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
+        if not signed_at <= x.now < signed_at + expires * 1000:
+            # This still accepts a URL from a clock that is ahead by up to SKEW.
+            self.check_lifetime(x, signed_at, expires, {"X-Amz-Expires": str(expires)})
+
         payload = x.headers.get("x-amz-content-sha256") or query.get("X-Amz-Content-Sha256") or UNSIGNED
         _check_payload(payload)
-        return Claim(signer, date, query["X-Amz-Signature"], payload, True)
+        return Claim(signer, date, query["X-Amz-Signature"], payload, True)  # presigned
 
-    # --- header and URL ---------------------------------------------------------------------------
+    # --- header, URL and form ---------------------------------------------------------------------
 
     async def _signer(
         self, x: Exchange, credential: str, token: str, signed: str, date: str, fault: Callable[..., S3Error]
     ) -> Signer:
-        """The signer for a credential. ``date``: of the request. ``fault``: creates errors."""
+        """Check a credential, and return its signer. ``fault`` creates the error for a header or a URL."""
         signer = self._signers.get((credential, signed))
-        if signer is not None and not (signer.token == token and is_current(signer.identity, x)):
-            signer = None
-        if signer is None:
-            access_key, day, region = _read_credential(credential, x.operation.service, fault)
-        else:
+        # A cached signer is valid only with its session token, and until it expires or its user may have
+        # changed. Otherwise a disabled key would continue to work.
+        if signer is not None and signer.token == token and is_current(signer.identity, x):
             day = signer.day
             region = signer.region
+        else:
+            signer = None
+            access_key, day, region = _read_credential(credential, x.operation.service, fault)
+
+        # These two checks depend on the request, so a cached signer needs them as well.
         expected = self._region
-        if (
-            region != expected
-            and expected
-            and x.operation.service not in GLOBAL_SERVICES
-            and not x.operation.any_region
-            and not (region == CLASSIC_REGION and x.operation.name in REGION_LOOKUPS)
-        ):
-            raise fault(f"the region '{region}' is wrong; expecting '{expected}'", region=expected)
-        if day != date[:8]:
+        if expected and region != expected:
+            operation = x.operation
+            accepts_any_region = operation.service in GLOBAL_SERVICES or operation.any_region
+            is_region_lookup = region == CLASSIC_REGION and operation.name in REGION_LOOKUPS
+            if not (accepts_any_region or is_region_lookup):
+                raise fault(f"the region '{region}' is wrong; expecting '{expected}'", region=expected)
+        request_day = date[:8]  # YYYYMMDD
+        if day != request_day:
             raise fault(
-                f'Invalid credential date "{day}". This date is not the same as X-Amz-Date: "{date[:8]}".'
+                f'Invalid credential date "{day}". This date is not the same as X-Amz-Date: "{request_day}".'
             )
         if signer is not None:
             return signer
+
         identity, secret = await find_signer(x, self._accounts, access_key, ALGORITHM, token)
-        names = tuple(signed.split(";"))
-        service = x.operation.service
-        if len(names) - len(set(names)) > MAX_REPEATED_NAMES:
+        header_names = tuple(signed.split(";"))
+        distinct_names = frozenset(header_names)
+        if len(header_names) - len(distinct_names) > MAX_REPEATED_NAMES:
             raise fault("SignedHeaders repeats names of headers.")
+
+        service = x.operation.service
         return Signer(
             identity=identity,
             key=self._signing_key(secret.reveal(), day, region, service),
@@ -245,8 +296,8 @@ class SignatureV4(TimedAuthenticator):
             region=region,
             scope=f"{day}/{region}/{service}/aws4_request",
             signed=signed,
-            names=names,
-            known=frozenset(names),
+            names=header_names,
+            known=distinct_names,
             token=token,
             secret=secret,
         )
@@ -254,14 +305,15 @@ class SignatureV4(TimedAuthenticator):
 
 def has_url_expired(x: Exchange) -> bool:
     """Whether an authenticated request is a presigned URL of Version 4 that has expired at ``x.now``."""
-    if x.identity.signature != ALGORITHM or not x.query.keys() >= _REQUIRED:
+    is_presigned = x.identity.signature == ALGORITHM and x.query.keys() >= _URL_PARAMETERS
+    if not is_presigned:
         return False
-    signed = parse_amz_date(x.query["X-Amz-Date"])
-    return signed is not None and x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
+    signed_at = parse_amz_date(x.query["X-Amz-Date"])
+    return signed_at is not None and x.now >= signed_at + 1000 * _read_expires(x.query["X-Amz-Expires"])
 
 
 def _read_authorization(authorization: str) -> tuple[str, str, str]:
-    """Credential, signed headers and signature, in any order and with any white space."""
+    """Read the credential, the signed headers and the signature, in any order and with any white space."""
     fields = {}
     for item in authorization[len(ALGORITHM) :].split(","):
         name, _, value = item.strip().partition("=")
@@ -272,8 +324,10 @@ def _read_authorization(authorization: str) -> tuple[str, str, str]:
         raise _malformed(f"missing {missing.args[0]}.") from None
 
 
-def _read_credential(credential: str, expected: str, fault: Callable[..., S3Error]) -> tuple[str, str, str]:
-    """Access key, day and region. ``expected``: the service."""
+def _read_credential(
+    credential: str, expected_service: str, fault: Callable[..., S3Error]
+) -> tuple[str, str, str]:
+    """Read the access key, the day and the region."""
     parts = credential.rsplit("/", 4)
     if len(parts) != 5:
         raise fault(
@@ -282,28 +336,39 @@ def _read_credential(credential: str, expected: str, fault: Callable[..., S3Erro
     access_key, day, region, service, terminal = parts
     if terminal != "aws4_request":
         raise fault(f'incorrect terminal "{terminal}". This endpoint uses "aws4_request".')
-    if service != expected:
-        raise fault(f'incorrect service "{service}". This endpoint belongs to "{expected}".')
+    if service != expected_service:
+        raise fault(f'incorrect service "{service}". This endpoint belongs to "{expected_service}".')
     return access_key, day, region
 
 
-def _check_signed(x: Exchange, claim: Claim) -> None:
+def _check_signed_headers(x: Exchange, claim: Claim) -> None:
     """Reject unsigned ``x-amz-`` headers: they could change what a signed request does."""
-    names = claim.signer.known
-    if "host" not in names or not claim.signer.signed.isascii():
+    signed_names = claim.signer.known
+    if "host" not in signed_names or not claim.signer.signed.isascii():
         message = "SignedHeaders must be names of headers, and contain host."
-        raise _parameters(f"X-Amz-{message}") if claim.presigned else _malformed(message)
+        if claim.presigned:
+            raise _query_error(f"X-Amz-{message}")
+        raise _malformed(message)
+
+    # The payload hash need not be listed, because the canonical request has a separate line for it.
     unsigned = []
     for name in x.headers:
-        if name not in names and name.startswith("x-amz-") and name != "x-amz-content-sha256":
+        if name not in signed_names and name.startswith("x-amz-") and name != "x-amz-content-sha256":
             unsigned.append(name)
-    if unsigned and claim.presigned:
-        allowed = set(customer_key_headers(x, names))
+    if not unsigned:
+        return
+
+    if claim.presigned:
+        # The user of a URL that was signed for SSE-C may add the encryption key.
+        allowed = set(customer_key_headers(x, signed_names))
         unsigned = [name for name in unsigned if name not in allowed]
-    if unsigned and (dialect := x.services.dialect) is not None and not dialect.has_acls:
-        from bleepstore.auth.policies.acl import ACL_HEADERS  # `presign` would import all XML shapes
+
+    # In a dialect without ACLs, such as MinIO's, their headers grant nothing.
+    if unsigned and x.services.dialect is not None and not x.services.dialect.has_acls:
+        from bleepstore.auth.policies.acl import ACL_HEADERS  # late, or `presign` would import all XML shapes
 
         unsigned = [name for name in unsigned if name not in ACL_HEADERS]
+
     if unsigned:
         raise S3Error(
             "AccessDenied",
@@ -313,46 +378,55 @@ def _check_signed(x: Exchange, claim: Claim) -> None:
 
 
 def _header_date(x: Exchange) -> tuple[str, int]:
+    """The time of the request: as it was signed, and in milliseconds since 1970."""
     date = x.headers.get("x-amz-date") or x.headers.get("date") or ""
-    at = parse_amz_date(date)
-    if at is None and not x.headers.get("x-amz-date"):
+    signed_at = parse_amz_date(date)
+    if signed_at is None and not x.headers.get("x-amz-date"):
         # If an application sets the Date header, SDKs sign its time in the format of x-amz-date.
-        at = parse_http_date(date)
-        if at is not None:
-            date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(at // 1000))
-    if at is None:
+        signed_at = parse_http_date(date)
+        if signed_at is not None:
+            date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(signed_at // 1000))
+    if signed_at is None:
         raise S3Error("AccessDenied", "AWS authentication requires a valid Date or x-amz-date header")
-    return date, at
+    return date, signed_at
 
 
 def _form_date(day: str, date: str) -> int:
     # The signature covers only the day, and some clients send the date without a time.
-    at = parse_amz_date(date) or parse_amz_date(f"{day}T000000Z")
-    if at is None:
+    signed_at = parse_amz_date(date) or parse_amz_date(f"{day}T000000Z")
+    if signed_at is None:
         raise _malformed(f"invalid x-amz-date \"{date[:64]}\"; expecting YYYYMMDD'T'HHMMSS'Z'.")
-    return at
+    return signed_at
 
 
-def _expires(text: str) -> int:
+def _read_expires(text: str) -> int:
     """The seconds of ``X-Amz-Expires``: 0, which has always expired, to a week. Raises S3Error."""
     if len(text) < 6 and text.isascii() and text.isdecimal():
-        return int(text)
+        return int(text)  # five digits are always less than a week
+
     digits = text.removeprefix("-")
     if not (digits.isascii() and digits.isdecimal()):
-        raise _parameters("X-Amz-Expires should be a number")
+        raise _query_error("X-Amz-Expires should be a number")
     digits = digits.lstrip("0")
-    if text[0] == "-" and digits:
-        raise _parameters("X-Amz-Expires must be non-negative")
-    if len(digits) > 9 or int(digits or "0") > WEEK:
-        raise _parameters(
+    if not digits:
+        return 0
+    if text.startswith("-"):
+        raise _query_error("X-Amz-Expires must be non-negative")
+
+    # The length is checked first, because `int` raises ValueError for thousands of digits.
+    if len(digits) > 9 or int(digits) > WEEK:
+        raise _query_error(
             "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be "
             f"less than {WEEK} seconds"
         )
-    return int(digits or "0")
+    return int(digits)
 
 
 def _check_payload(payload: str) -> None:
-    if payload not in _USUAL_PAYLOADS and (len(payload) != 64 or payload.strip(_HEX_DIGITS)):
+    if payload in _USUAL_PAYLOADS:
+        return
+    is_sha256 = len(payload) == 64 and not payload.strip(_HEX_DIGITS)
+    if not is_sha256:
         raise invalid_argument(
             "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, "
             "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER "
@@ -363,19 +437,21 @@ def _check_payload(payload: str) -> None:
 
 
 def _malformed(message: str, region: str | None = None) -> S3Error:
-    return _fault("AuthorizationHeaderMalformed", f"The authorization header is malformed; {message}", region)
+    return _error_with_region(
+        "AuthorizationHeaderMalformed", f"The authorization header is malformed; {message}", region
+    )
 
 
 def _bad_credential(message: str, region: str | None = None) -> S3Error:
     text = f"Error parsing the X-Amz-Credential parameter; {message}"
-    return _fault("AuthorizationQueryParametersError", text, region)
+    return _error_with_region("AuthorizationQueryParametersError", text, region)
 
 
-def _parameters(message: str) -> S3Error:
+def _query_error(message: str) -> S3Error:
     return S3Error("AuthorizationQueryParametersError", message)
 
 
-def _fault(code: str, message: str, region: str | None) -> S3Error:
+def _error_with_region(code: str, message: str, region: str | None) -> S3Error:
     if region is None:
         return S3Error(code, message)
     return S3Error(code, message, headers={"x-amz-bucket-region": region}, Region=region)
@@ -386,19 +462,21 @@ def _two_mechanisms(authorization: str) -> S3Error:
         "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string "
         "parameter or the Authorization header should be specified",
         "Authorization",
-        _shown(authorization),
+        _redacted(authorization),
     )
 
 
-def _shown(authorization: str) -> str:
-    """The header for an error. Other schemes have passwords, which browsers add and hide from pages."""
+def _redacted(authorization: str) -> str:
+    """The Authorization header as an error may show it."""
     if authorization.startswith("AWS"):
         return authorization[:256]
+
+    # Other schemes have passwords. Browsers add them and hide them from a page, which can read the error.
     scheme, space, _ = authorization.partition(" ")
     return f"{scheme[:64]} REDACTED" if space else "REDACTED"
 
 
-def _signature_v2() -> S3Error:
+def _version_2_error() -> S3Error:
     error = S3Error(
         "InvalidRequest",
         "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.",

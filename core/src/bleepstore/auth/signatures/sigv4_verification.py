@@ -1,14 +1,19 @@
-"""Compares a signature of Signature Version 4 with the request.
+"""Compares a signature of Signature Version 4 with the request."""
 
-Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
-"""
+# The *canonical request* is a text with the method, path, query, signed headers and payload hash of the
+# request `x`. The *string to sign* contains its hash, and the signature is an HMAC of that string.
+#
+# `verify` first tries the request exactly as it was sent, then its canonical form, and then the known
+# deviations of clients and proxies. If none matches, it refuses the request with SignatureDoesNotMatch.
+# `sigv4.py` has already checked the time, the region and the access key. The body is checked when it is read.
+#
+# Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
 
 from __future__ import annotations
 
 import hmac
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import chain
 
 from bleepstore._values import HashableValue, Value
 from bleepstore.access import Identity
@@ -43,11 +48,15 @@ class Signer(HashableValue):
 
     identity: Identity
     key: bytes = field(repr=False)
+    """The signing key, which is derived from the secret key and the scope."""
     day: str
     region: str
     scope: str
+    """``DAY/REGION/SERVICE/aws4_request``"""
     signed: str
+    """The names of the signed headers as they were sent, such as ``host;x-amz-date``."""
     names: tuple[str, ...]
+    """``signed``, split at the semicolons."""
     known: frozenset[str]
     """``names`` as a set."""
     token: str = field(default="", repr=False)
@@ -64,14 +73,16 @@ class Claim(Value):
     date: str
     signature: str
     payload: str
+    """The SHA-256 that the client gives for the body, or a word such as ``UNSIGNED-PAYLOAD``."""
     presigned: bool
+    """Whether the signature is in the URL, and not in the Authorization header."""
     query_headers: Mapping[str, str] | None = None
     """The signed headers that :func:`verify` has taken from the query."""
 
 
 @dataclass(slots=True, eq=False, repr=False)
 class FormClaim(Value):
-    """The wrong signature of a form."""
+    """The wrong signature of a form, kept to explain the refusal."""
 
     secret: Secret
     signature: str
@@ -85,87 +96,103 @@ def verify(x: Exchange, claim: Claim) -> bool:
 
     Raises S3Error SignatureDoesNotMatch.
     """
-    return not _is_signed_as_sent(x, claim) and _verify_all_forms(x, claim)
+    if _is_signed_as_sent(x, claim):
+        return False  # the signature is valid, and a `+` is a plus
+    return _verify_all_forms(x, claim)
 
 
 def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
-    """Whether the signature matches the request exactly as it was sent.
-
-    SDKs send the canonical form, so it usually does, and the canonical form need not be computed. This is
-    safe: no part of a request can contain a line break, so two different requests never have the same text.
-    """
+    """Whether the signature matches the request exactly as it was sent."""
+    # SDKs send the canonical form, so it usually does, and the canonical form need not be computed. This is
+    # safe: no part of a request can contain a line break, so two different requests never have the same text.
     signer = claim.signer
-    headers = x.headers
     query = x.raw_query
     if claim.presigned:
         query, _, signature = query.rpartition("&X-Amz-Signature=")
+        # The signature must be the last parameter. Otherwise those after it would escape the comparison.
         if signature != claim.signature:
             return False
         if signer.token:
             query = _with_sorted_token(query)
-    lines = ""
+
+    headers = x.headers
+    header_lines = ""
     for name in signer.names:
-        lines += f"{name}:{headers.get(name, '')}\n"
-    request = canonical_request(
-        x.method, x.root_path + x.raw_path, query, lines, signer.signed, claim.payload
-    )
+        header_lines += f"{name}:{headers.get(name, '')}\n"
+
+    path = x.root_path + x.raw_path
+    request = canonical_request(x.method, path, query, header_lines, signer.signed, claim.payload)
     return _matches(claim, string_to_sign(claim.date, signer.scope, request))
 
 
 def _with_sorted_token(query: str) -> str:
     """The query with the token in its sorted place: botocore signs it there, but sends it last."""
-    rest, token_name, token = query.rpartition("&X-Amz-Security-Token=")
-    start, headers_name, headers = rest.rpartition("&X-Amz-SignedHeaders=")
-    return f"{start}{token_name}{token}{headers_name}{headers}" if headers_name else query
+    before_token, token_name, token = query.rpartition("&X-Amz-Security-Token=")
+    before_headers, headers_name, headers = before_token.rpartition("&X-Amz-SignedHeaders=")
+    if not headers_name:
+        return query
+    return f"{before_headers}{token_name}{token}{headers_name}{headers}"
 
 
 def _matches(claim: Claim, text: str) -> bool:
-    # compare_digest accepts only text in ASCII.
-    return hmac.compare_digest(sign(claim.signer.key, text).encode(), claim.signature.encode())
+    expected = sign(claim.signer.key, text)
+    # Bytes are compared, because `compare_digest` raises TypeError for text that is not ASCII.
+    return hmac.compare_digest(expected.encode(), claim.signature.encode())
 
 
 def _verify_all_forms(x: Exchange, claim: Claim) -> bool:
-    """Compare the signature with every form of the request that clients may have signed.
-
-    Returns whether a bare ``+`` in the path was signed as a space.
-    """
+    """Do the work of :func:`verify` with every form of the request that clients may have signed."""
     if claim.presigned:
         claim.query_headers = moved_headers(x, claim.signer.known)
     headers = {**x.headers, **(claim.query_headers or {})}
-    for path, plus_is_space in chain.from_iterable(map(path_readings, sent_paths(x))):
-        for request in _requests(x, claim, path, headers):
-            if _matches(claim, string_to_sign(claim.date, claim.signer.scope, request)):
-                return plus_is_space
-    keep_evidence(x, claim)
-    raise _mismatch(x, claim, headers)
+
+    for sent_path in sent_paths(x):
+        for path, plus_is_space in path_readings(sent_path):
+            for request in _candidate_requests(x, claim, path, headers):
+                if _matches(claim, string_to_sign(claim.date, claim.signer.scope, request)):
+                    return plus_is_space
+
+    keep_evidence(x, claim)  # so that the trace can look for the client's mistake
+    raise _mismatch_error(x, claim, headers)
 
 
-def _mismatch(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
-    """The error for a wrong signature. Not even its digest depends on a cookie, which could be guessed."""
-    shown = {name: BROWSER_SECRETS.get(name, value) for name, value in headers.items()}
-    request = next(_requests(x, claim, canonical_path(next(iter(sent_paths(x)))), shown))
+def _mismatch_error(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
+    """The error for a wrong signature, with the texts that the server expected to be signed."""
+    # Cookies are redacted before the request is hashed. Otherwise a page could test guesses against the hash.
+    shown_headers = {name: BROWSER_SECRETS.get(name, value) for name, value in headers.items()}
+    first_path = next(iter(sent_paths(x)))
+    request = next(_candidate_requests(x, claim, canonical_path(first_path), shown_headers))
     text = string_to_sign(claim.date, claim.signer.scope, request)
-    request = without_secrets(request)
+
+    # The client's own secrets are removed after the hashing, so that it can still compare the string to sign.
+    shown_request = without_secrets(request)
     return S3Error(
         "SignatureDoesNotMatch",
         AWSAccessKeyId=signing_access_key(claim.signer.identity),
         StringToSign=text,
         SignatureProvided=claim.signature[:256],
         StringToSignBytes=text.encode().hex(" "),
-        CanonicalRequest=request,
-        CanonicalRequestBytes=request.encode("latin-1").hex(" "),
+        CanonicalRequest=shown_request,
+        CanonicalRequestBytes=shown_request.encode("latin-1").hex(" "),
     )
 
 
-def _requests(x: Exchange, claim: Claim, path: str, values: Mapping[str, str]) -> Iterator[str]:
-    """The canonical request, then the known deviations of clients and proxies."""
-    query = canonical_query(x.raw_query, "X-Amz-Signature" if claim.presigned else None)
+def _candidate_requests(x: Exchange, claim: Claim, path: str, headers: Mapping[str, str]) -> Iterator[str]:
+    """Yield the canonical request, then the known deviations of clients and proxies."""
+    omitted_parameter = "X-Amz-Signature" if claim.presigned else None
+    query = canonical_query(x.raw_query, omitted_parameter)
     signer = claim.signer
-    for reading in header_readings(values, signer.known):
-        headers = canonical_headers(reading, signer.names)
-        yield canonical_request(x.method, path, query, headers, signer.signed, claim.payload)
+
+    # The headers as they arrived, and then as they may have been before a proxy changed them.
+    for reading in header_readings(headers, signer.known):
+        header_lines = canonical_headers(reading, signer.names)
+        yield canonical_request(x.method, path, query, header_lines, signer.signed, claim.payload)
+
+        # The client may have signed a slash that it sent encoded.
         if "%2F" in path:
-            decoded = path.replace("%2F", "/")
-            yield canonical_request(x.method, decoded, query, headers, signer.signed, claim.payload)
+            decoded_path = path.replace("%2F", "/")
+            yield canonical_request(x.method, decoded_path, query, header_lines, signer.signed, claim.payload)
+
+        # A URL may have been signed for any body, although the request has a payload hash.
         if claim.presigned and claim.payload != UNSIGNED and "x-amz-content-sha256" not in signer.known:
-            yield canonical_request(x.method, path, query, headers, signer.signed, UNSIGNED)
+            yield canonical_request(x.method, path, query, header_lines, signer.signed, UNSIGNED)

@@ -1,19 +1,23 @@
-"""Session tokens. A token contains the whole session, so the server stores nothing.
+"""Creates and verifies session tokens. A token contains the whole session, so the server stores nothing."""
 
-::
-
-    token        BODY.SEAL, both in URL-safe Base64
-    BODY         format (1 byte), expiry (8), random bytes (8), parent access key, line feed, claims
-    claims       JSON, compressed by DEFLATE, because each request sends and hashes the token
-    access key   ASIA and 80 bits of HMAC(id of the store, BODY)
-    SEAL         HMAC(K, "seal " BODY)
-    secret key   160 bits of HMAC(K, "secret " BODY)
-    K            HMAC(secret key of the parent, "session STORE SEQ")
-
-The parent is the permanent key that requested the session, and SEQ its :attr:`bleepstore.access.UserKey.seq`.
-So no key file is needed, all nodes agree, and a change of the parent ends its sessions. All HMACs use
-SHA-256. The token is not encrypted: it contains no secret, and is useless without the secret key.
-"""
+# A *session* is a temporary access key, a secret key and a token. Its *parent* is the permanent key that
+# requested it, and its *claims* are its start, its name and its policies. SEQ is the parent's `UserKey.seq`,
+# which changes if that key is disabled or replaced, or its user is renamed. All HMACs use SHA-256.
+#
+#     claims       JSON, compressed by DEFLATE, because each request sends and hashes the token
+#     BODY         format (1 byte), expiry (8), random bytes (8), parent access key, line feed, claims
+#     K            HMAC(secret key of the parent, "session STORE SEQ")
+#     MAC          HMAC(K, "seal " BODY)
+#     token        BODY.MAC, both in URL-safe Base64
+#     access key   ASIA and 80 bits of HMAC(id of the store, BODY)
+#     secret key   160 bits of HMAC(K, "secret " BODY)
+#
+# So no key file is needed, all nodes agree, and a change of the parent ends its sessions. The token is not
+# encrypted: it contains no secret, and is useless without the secret key.
+#
+# A token is read in two steps, because K depends on the parent that it names. `read_token` refuses a token
+# that is damaged, or belongs to another access key or store. `SignedToken.open` then refuses a wrong MAC and
+# malformed claims. Neither checks the expiry: `sessions.py` does that.
 
 from __future__ import annotations
 
@@ -40,6 +44,11 @@ FORMAT = 1
 _RAW = -zlib.MAX_WBITS
 """DEFLATE without header and checksum."""
 _HEAD = struct.Struct(">BQ8s")
+"""The format, the expiry in milliseconds since 1970, and random bytes."""
+_TIME_LIMIT = 1 << 47
+"""A bound for times, in milliseconds since 1970: about the year 6400."""
+_ACCESS_KEY_BYTES = 10
+_SECRET_KEY_BYTES = 20
 
 
 class Claims(NamedTuple):
@@ -63,57 +72,79 @@ class Credentials(NamedTuple):
 
 
 class SignedToken(NamedTuple):
-    """A token of this store. Its seal is not verified yet."""
+    """A token of this store. Its MAC is not verified yet."""
 
     parent: str
     expires: int
     body: str
-    seal: str
+    mac: str
     claims: bytes
 
     def open(self, key: bytes) -> tuple[Claims, Secret] | None:
-        """The claims and the secret key; ``None`` if the seal is wrong. ``key``: from :func:`token_key`."""
-        if not hmac.compare_digest(_seal(key, self.body), self.seal):
+        """Verify the token with its :func:`token_key`, and return the claims and the temporary secret key.
+
+        Returns ``None`` if the MAC is wrong, or the claims are malformed.
+        """
+        # The MAC comes first, so that a client without the key cannot make the server decompress anything.
+        if not hmac.compare_digest(_mac(key, self.body), self.mac):
             return None
+
         claims = _read_claims(self.claims)
-        return None if claims is None else (claims, _secret_key(key, self.body))
+        if claims is None:
+            return None
+        return claims, _secret_key(key, self.body)
 
 
 def _read_claims(data: bytes) -> Claims | None:
-    """The holder of the parent key can seal any bytes, if it also knows the id of the store."""
+    """Decompress and check the claims. Returns ``None`` if they are malformed."""
+    # A valid MAC does not prove that this server wrote them: the holder of the parent key can sign any bytes,
+    # if it also knows the id of the store.
     try:
         text = zlib.decompressobj(_RAW).decompress(data, MAX_CLAIMS_BYTES)
         issued, name, resource, policy, managed = json.loads(text)
-        "".join([name, resource, policy, *managed]).encode()  # each must be text in UTF-8
+        "".join([name, resource, policy, *managed]).encode()  # fails unless each is text that fits UTF-8
     except (ValueError, TypeError, RecursionError, zlib.error):
         return None
-    is_valid = isinstance(issued, int) and 0 <= issued < 1 << 47 and (not name or NAME.fullmatch(name))
-    return Claims(issued, name, resource, policy, tuple(managed)) if is_valid else None
+
+    if not isinstance(issued, int) or not 0 <= issued < _TIME_LIMIT:
+        return None
+    if name and not NAME.fullmatch(name):
+        return None
+    return Claims(issued, name, resource, policy, tuple(managed))
 
 
 def token_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:
+    """The key K, from which the MACs and the secret keys of a parent's sessions are derived."""
     return _hmac(parent_secret.reveal().encode(), f"session {store_id} {seq}")
 
 
 def issue(key: bytes, store_id: str, parent: str, expires: int, claims: Claims) -> Credentials:
-    """New credentials. ``key``: from :func:`token_key`. ``parent``: an access key."""
-    head = _HEAD.pack(FORMAT, expires, secrets.token_bytes(8)) + f"{parent}\n".encode()
-    body = _encoded(head + zlib.compress(compact(claims).encode(), wbits=_RAW))
+    """Create the credentials of a session. ``key`` is from :func:`token_key`, ``parent`` is an access key."""
+    head = _HEAD.pack(FORMAT, expires, secrets.token_bytes(8))
+    compressed_claims = zlib.compress(compact(claims).encode(), wbits=_RAW)
+    body = _encoded(head + f"{parent}\n".encode() + compressed_claims)
     return Credentials(
-        _access_key(store_id, body), _secret_key(key, body), Secret(f"{body}.{_seal(key, body)}")
+        access_key=_access_key(store_id, body),
+        secret_key=_secret_key(key, body),
+        token=Secret(f"{body}.{_mac(key, body)}"),
     )
 
 
 def read_token(token: str, access_key: str, store_id: str) -> SignedToken | None:
-    """``None`` if the token is damaged, or belongs to another temporary key or another store."""
-    body, _, seal = token.partition(".")
-    if len(token) > MAX_TOKEN_LENGTH or not token.isascii() or _access_key(store_id, body) != access_key:
+    """Parse a token. Returns ``None`` if it is damaged, or belongs to another temporary key or store."""
+    if len(token) > MAX_TOKEN_LENGTH or not token.isascii():
         return None
+    body, _, mac = token.partition(".")
+    if _access_key(store_id, body) != access_key:
+        return None
+
     try:
-        data = base64.urlsafe_b64decode(body + "==")
-        format_, expires, _ = _HEAD.unpack_from(data)
+        data = base64.urlsafe_b64decode(body + "==")  # the token has no padding, and too much is ignored
+        token_format, expires, _ = _HEAD.unpack_from(data)
+        if token_format != FORMAT:
+            return None
         parent, _, claims = data[_HEAD.size :].partition(b"\n")
-        return SignedToken(parent.decode(), expires, body, seal, claims) if format_ == FORMAT else None
+        return SignedToken(parent.decode(), expires, body, mac, claims)
     except (ValueError, struct.error):
         return None
 
@@ -124,15 +155,18 @@ def compact(value: object) -> str:
 
 
 def _access_key(store_id: str, body: str) -> str:
-    return PREFIX + base64.b32encode(_hmac(store_id.encode(), body)[:10]).decode()
+    digest = _hmac(store_id.encode(), body)
+    return PREFIX + base64.b32encode(digest[:_ACCESS_KEY_BYTES]).decode()
 
 
-def _seal(key: bytes, body: str) -> str:
+def _mac(key: bytes, body: str) -> str:
+    # The word "seal" is part of the token format. Changing it would end all sessions.
     return _encoded(_hmac(key, f"seal {body}"))
 
 
 def _secret_key(key: bytes, body: str) -> Secret:
-    return Secret(_hmac(key, f"secret {body}")[:20].hex())
+    digest = _hmac(key, f"secret {body}")
+    return Secret(digest[:_SECRET_KEY_BYTES].hex())
 
 
 def _hmac(key: bytes, text: str) -> bytes:

@@ -86,7 +86,7 @@ class StoredUsers:
     def stored_secret(self, key: KeyRecord) -> Secret | None:
         """The secret key from the record and the key file alone."""
         if key.sealed:
-            return self._key_file.unseal(key.id, key.sealed, key.made_from)
+            return self._key_file.decrypt(key.id, key.sealed, key.made_from)
         return self._key_file.secret(key.id, key.salt, key.made_from)
 
     async def user(self, name: str) -> User | None:
@@ -269,12 +269,12 @@ class StoredUsers:
 
     def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
         """See :meth:`bleepstore.auth.users.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
-        return self._key_file.seal(access_key, secret, make=not self._metadata.replicated)
+        return self._key_file.encrypt(access_key, secret, make=not self._metadata.replicated)
 
     async def encrypt_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
         """Seal like :meth:`seal`, but do not replace a lost key file that other users need."""
         if not self._key_file.names() and (await self._without_secret()).key_file:
-            return self._key_file.seal(access_key, secret, make=False)
+            return self._key_file.encrypt(access_key, secret, make=False)
         return self.seal(access_key, secret)
 
 
