@@ -23,10 +23,13 @@ class Account(HashableValue):
     display_name: str
     email: str = ""
     is_administrator: bool = False
-    """An administrator has the rights of the owner of every bucket. The first account is an administrator."""
+    """An administrator has the permissions of the owner of every bucket.
+
+    The first account is an administrator.
+    """
 
     def acts_as(self, owner: str) -> bool:
-        """Whether the account has the rights of the owner with this canonical id."""
+        """Whether the account has the permissions of the owner with this canonical id."""
         return self.id == owner or self.is_administrator
 
     @property
@@ -57,9 +60,9 @@ class User(HashableValue):
     """The id is unique, even if a user is deleted and created again with the same name."""
     arn: str
     policies: tuple[PolicyText, ...] = ()
-    """They grant the user rights of the account."""
+    """They grant the user permissions of the account."""
     boundary: PolicyText | None = None
-    """The permissions boundary: ``policies`` can grant only rights that it allows."""
+    """The permissions boundary: ``policies`` can grant only permissions that it allows."""
     tags: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
@@ -160,7 +163,7 @@ class UserKey(NamedTuple):
     expires: int | None = None
     """Milliseconds since 1970."""
     policy: PolicyText | None = None
-    """It narrows the rights of the user."""
+    """It narrows the permissions of the user."""
 
 
 class Users(Protocol):

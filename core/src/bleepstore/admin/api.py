@@ -1,8 +1,8 @@
 """The admin API at ``/_bleepstore/v1/``: functions for administrators that IAM and S3 do not have.
 
 Requests are signed like requests to S3. The signature and the permission are checked first, so that others do
-not even learn which paths exist. Calls about the objects of a bucket need the rights that S3 requires for the
-same objects, and are not only for administrators. Replies and errors are JSON objects. An error is
+not even learn which paths exist. Calls about the objects of a bucket need the permissions that S3 requires
+for the same objects, and are not only for administrators. Replies and errors are JSON objects. An error is
 ``{"code": ..., "message": ..., "request_id": ...}``.
 """
 
@@ -56,7 +56,7 @@ class AdminApi(Service):
     max_body_bytes = MAX_BODY_BYTES
 
     def __init__(self, services: Services, first_calls: Sequence[CallSpec] = ()) -> None:
-        """``first_calls`` are answered without importing the calls of all plugins, which take 1 MB."""
+        # `first_calls` are answered without importing the calls of all plugins, which take 1 MB.
         settings = services.settings.server
         self._services = services
         self._first_calls = first_calls
@@ -101,7 +101,8 @@ class AdminApi(Service):
             query = _parameters(x, row)
             content = _members(await x.body.read(MAX_BODY_BYTES), row)
             identity = await renewed_identity(x)
-            if identity is not x.identity:  # the user may have lost its rights while the body was received
+            if identity is not x.identity:
+                # The user may have lost its permissions while the body was received.
                 x.authentication.identity = identity
                 bucket = await self._authorize(x, path, row)
             call = Call(
@@ -127,7 +128,7 @@ class AdminApi(Service):
         )
 
     def error(self, fault: Exception, x: Exchange) -> S3Error:
-        """See :func:`admin_error`."""
+        """The reply for an exception, from :func:`admin_error`."""
         return admin_error(fault, x)
 
     async def result(self, x: Exchange, path: str) -> Json:
@@ -148,7 +149,7 @@ class AdminApi(Service):
     async def _authorize(
         self, x: Exchange, path: Mapping[str, str], row: CallSpec | None
     ) -> BucketRecord | None:
-        """Raises AdminError AccessDenied unless an administrator has signed the request.
+        """Check that an administrator has signed the request. Raises AdminError AccessDenied.
 
         For calls with a permission of S3, see :func:`~bleepstore.admin.bucket_permissions.authorize`.
         """
@@ -187,7 +188,7 @@ def admin_error(fault: Exception, x: Exchange) -> S3Error:
 
 
 def _refuse_missing_feature(segments: Sequence[str]) -> None:
-    """Raises AdminError NotImplemented if a path without a call belongs to a feature."""
+    """Refuse an unknown path with AdminError NotImplemented if it belongs to a feature."""
     for part in FEATURES:
         for path in (path.split("/") for path in part.admin_paths):
             if len(path) == len(segments) and all(a in ("*", b) for a, b in zip(path, segments, strict=True)):
@@ -195,7 +196,7 @@ def _refuse_missing_feature(segments: Sequence[str]) -> None:
 
 
 def _refuse_removed_parts(services: Services) -> None:
-    """Raises AdminError NotImplemented if a path without a call could belong to a removed plugin."""
+    """Refuse an unknown path with AdminError NotImplemented if it could belong to a removed plugin."""
     removed = services.shared.get(RemovedParts) or ()
     names = ", ".join(part.name for part in removed if part.has_admin_calls)
     if names:

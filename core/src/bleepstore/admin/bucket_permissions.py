@@ -1,6 +1,6 @@
-"""Authorizes calls that need rights of S3 for a bucket, and not those of an administrator.
+"""Authorizes calls that need permissions of S3 for a bucket, and not those of an administrator.
 
-It also has the rights for snapshots. Their actions are not of the service ``s3``, so ``s3:*`` does not
+It also has the permissions for snapshots. Their actions are not of the service ``s3``, so ``s3:*`` does not
 include them: a snapshot has objects that were deleted, and may be the only way back.
 """
 
@@ -35,7 +35,7 @@ async def authorize(
     If the prefix of a POST is in its body, the handler calls this function again with the ``prefix``.
     ``alternative``: a permission for the keys below the prefix in the query that suffices instead.
 
-    Raises AdminError AccessDenied, also if the request is not signed, and NoSuchBucket.
+    Raises AdminError AccessDenied, even if the request is not signed, and NoSuchBucket.
     """
     account = x.identity.account
     user = x.identity.user
@@ -85,13 +85,17 @@ async def snapshot_refusal(x: Exchange, bucket: BucketRecord, permission: Permis
 async def authorize_snapshots(
     x: Exchange, bucket: BucketRecord, permission: Permission | None, cause: str = ""
 ) -> None:
-    """Raises S3Error AccessDenied for a :func:`snapshot_refusal`. ``cause``: why the right is needed."""
+    """Refuse with S3Error AccessDenied if :func:`snapshot_refusal` has a reason.
+
+    ``cause`` says why the permission is needed.
+    """
     if x.identity.user is not None:
         assert x.services.users is not None
         x.services.users.note_use(x.identity.access_key, x.operation.service, x.now)
     if (reason := await snapshot_refusal(x, bucket, permission)) is None:
         return
-    x.refusal, message = reason, refusal_message(x.identity, reason)
+    x.refusal = reason
+    message = refusal_message(x.identity, reason)
     if cause and permission is not None:
         message = f"{cause} That needs {permission.action}. {message or ''}".strip()
     error = S3Error("AccessDenied", message)

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class CallRegistry(NamedTuple):
-    """It is in ``Services.shared``. The hooks are called once, at the first use."""
+    """The admin calls of all plugins, in ``Services.shared``. The hooks run once, at the first use."""
 
     calls: Callable[[], Sequence[CallSpec]]
     shared_actions: Callable[[], frozenset[str]]
@@ -19,6 +19,6 @@ class CallRegistry(NamedTuple):
 
 
 class FirstCalls(NamedTuple):
-    """In ``Services.shared``: calls that monitors repeat, and that should not import all other calls."""
+    """Calls that monitors repeat, and that should not import all other calls. In ``Services.shared``."""
 
     load: Callable[[], Sequence[CallSpec]]

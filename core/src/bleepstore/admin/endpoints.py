@@ -55,11 +55,11 @@ class Endpoints:
         return Readiness(self._services, self._services.shared.get(ProblemMonitor))
 
     async def _live(self, query: str) -> Health:
-        """The process answers. Disks are checked only by ``ready``, as a restart would not repair them."""
+        """Report that the process answers. Only ``ready`` checks disks, as a restart cannot repair them."""
         return 200, {"status": "live"}
 
     async def _ready(self, query: str) -> Health:
-        """Metadata and storage can be read and written, so requests will succeed.
+        """Report whether metadata and storage can be read and written, so that requests will succeed.
 
         ``files=true`` also waits for the files of a node. It is not a path, because earlier releases must
         pass the same probe, and they ignore a query.

@@ -39,5 +39,5 @@ def creation_refusal(x: Exchange, name: str) -> str | None:
 
 
 async def is_from_admin_client(x: Exchange) -> bool:
-    """Only admin clients sign without a region. They would take a stored object for a success."""
+    # Only admin clients sign without a region. They would take a stored object for a success.
     return "//s3/aws4_" in x.headers.get("authorization", "")

@@ -1,4 +1,4 @@
-"""Keeps a right for the admin call of a plugin from opening a built-in feature with the same action."""
+"""Keeps a permission for the admin call of a plugin from opening a built-in feature with the same action."""
 
 from __future__ import annotations
 

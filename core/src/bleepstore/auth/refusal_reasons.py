@@ -79,7 +79,7 @@ def caller_name(identity: Identity) -> str:
 
 
 def session_suffix(identity: Identity) -> str:
-    """``:NAME`` for a session, otherwise empty. In events and access logs it follows the caller."""
+    """The text after the caller in events and access logs: ``:NAME`` for a session, otherwise empty."""
     return "" if identity.session is None else f":{identity.session.name}"
 
 
@@ -92,7 +92,7 @@ def refusal_message(identity: Identity, reason: str) -> str | None:
 
 
 def refuse_session(identity: Identity, action: str) -> None:
-    """Raises S3Error AccessDenied for a session. ``action`` would start work that continues after its end."""
+    """Refuse a session with S3Error AccessDenied, because ``action`` starts work that would outlive it."""
     if identity.session is not None:
         reason = f"temporary credentials cannot {action}, because the work would continue after their end"
         error = S3Error("AccessDenied", f"Sign with a permanent access key: {reason}.")

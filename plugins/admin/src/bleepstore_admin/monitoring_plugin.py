@@ -33,7 +33,7 @@ async def _failing_sources(services: Services) -> Iterable[Problem]:
 
 
 class _AlertTasks(list[BackgroundTask]):
-    """In ``Services.shared``. The start hook creates them, because they need the services."""
+    """The tasks of alerts, in ``Services.shared``. They need the services, so the start hook makes them."""
 
 
 class MonitoringPlugin:

@@ -85,12 +85,17 @@ class Processes:
     def __init__(
         self, memory: SharedMemory, now: int, reports: Mapping[str, TaskReport] | None = None
     ) -> None:
-        """``now``: milliseconds since 1970. ``reports`` are from this process. Needs a running event loop."""
+        """Take a slot for this process and its ``reports``. Needs a running event loop.
+
+        ``now`` is in milliseconds since 1970.
+        """
         self._area = area = memory.area("processes", SLOT_BYTES, SLOTS)
         self._slot = area.take_slot(first=1)
         self._own = area.view(self._slot)
-        self.server, self._numbers = area.view(0).cast("Q"), self._own.cast("Q")
-        """The numbers of slot 0, and of this process."""
+        self.server = area.view(0).cast("Q")
+        """The numbers of slot 0."""
+        self._numbers = self._own.cast("Q")
+        """The numbers of this process."""
         self.server[STARTED] = self.server[STARTED] or now
         self._numbers[SINCE] = now
         self._numbers[PID] = os.getpid()
@@ -238,7 +243,7 @@ class Processes:
 
 
 def _as_json(reports: Mapping[str, TaskReport]) -> bytes:
-    """The reports as JSON. If there is not enough room for all, the last ones are omitted."""
+    """The reports as JSON. If they do not all fit, the last ones are omitted."""
     shown = {name: (at, text[:MAX_TEXT], part) for name, (at, text, part) in reports.items()}
     while len(data := json.dumps(shown).encode()) > END_OF_REPORTS - REPORTS:
         shown.popitem()

@@ -45,7 +45,7 @@ class Protection(NamedTuple):
 
 
 def protection_of(services: Services, nodes: Sequence[NodeStatus]) -> Protection:
-    """``nodes``: the result of a round."""
+    """Find out what protects the store. ``nodes`` is the result of a round."""
     copies = None if services.storage.capabilities.shared else 1
     if copies and services.metadata.replicated:
         copies = min(services.settings.storage.replicas, len(nodes))

@@ -90,7 +90,7 @@ def _validated() -> Iterator[None]:
 
 
 def _chosen_secret(call: Call) -> Secret | None:
-    """Raises IamError ValidationError."""
+    """The checked parameter ``SecretAccessKey``, if any. Raises IamError ValidationError."""
     if "SecretAccessKey" not in call.parameters:
         return None
     secret = Secret(call.parameters["SecretAccessKey"])
@@ -100,7 +100,7 @@ def _chosen_secret(call: Call) -> Secret | None:
 
 
 def _set_labels(call: Call, key: KeyRecord) -> None:
-    """Raises IamError ValidationError."""
+    """Set the name and the description of a key. Raises IamError ValidationError."""
     key.name = call.parameters.get("Name", key.name)
     key.description = call.parameters.get("Description", key.description)
     if any(len(text) > MAX_LABEL or not text.isprintable() for text in (key.name, key.description)):
@@ -123,7 +123,7 @@ async def _user_below_key_limit(call: Call, limit: int) -> UserRecord:
 
 
 def _expiration(call: Call) -> int | None:
-    """Raises IamError ValidationError."""
+    """The checked parameter ``Expiration`` in milliseconds, if any. Raises IamError ValidationError."""
     if "Expiration" not in call.parameters:
         return None
     expires = parse_iso_time(call.parameters["Expiration"])
@@ -135,7 +135,10 @@ def _expiration(call: Call) -> int | None:
 
 
 def _add_key(call: Call, user: UserRecord, key: KeyRecord, chosen: Secret | None = None) -> Result:
-    """The reply has the secret key only if the server generated it. Raises IamError InvalidInput."""
+    """Add a key to a user.
+
+    The reply has the secret key only if the server generated it. Raises IamError InvalidInput.
+    """
     generated = _set_secret(call, key, chosen)
     user.keys.append(key)
     call.put_body(key_document(key.id), user.name.encode())
@@ -143,7 +146,7 @@ def _add_key(call: Call, user: UserRecord, key: KeyRecord, chosen: Secret | None
 
 
 def _set_secret(call: Call, key: KeyRecord, chosen: Secret | None) -> Secret | None:
-    """Returns the secret key if it is generated. Raises IamError InvalidInput."""
+    """Encrypt the chosen secret key, or else generate and return one. Raises IamError InvalidInput."""
     users = call.x.services.users
     generated = None
     assert users is not None
@@ -152,7 +155,8 @@ def _set_secret(call: Call, key: KeyRecord, chosen: Secret | None) -> Secret | N
             key.salt = secrets.token_hex(16)
             generated, key.made_from = users.new_secret(key.id, key.salt)
         else:
-            key.salt, (key.sealed, key.made_from) = "", users.seal(key.id, chosen)
+            key.sealed, key.made_from = users.seal(key.id, chosen)
+            key.salt = ""
     except KeyFileUnusable as error:
         raise IamError("InvalidInput", str(error)) from error
     return generated

@@ -33,7 +33,10 @@ class Changes:
         self.documents: dict[str, bytes | None] = {}
 
     async def write(self, x: Exchange) -> None:
-        """Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
+        """Write the changed documents.
+
+        Raises Refused IAM_CHANGED if another call was faster, and engine errors.
+        """
         if leniency := RehearsalHooks.of(x.services).leniency:
             for name in self.documents:
                 if name.startswith(prefix := key_document("")):
@@ -55,7 +58,10 @@ class Call:
         operations: Sequence[Operation] = (),
         changes: Changes | None = None,
     ) -> None:
-        """``operations``: S3's rows, with their permissions. ``changes``: the changes of earlier calls."""
+        """Begin a call on top of the ``changes`` of earlier calls.
+
+        ``operations`` has the rows of S3's operations, with their permissions.
+        """
         self.x = x
         self.operations = operations
         self.parameters = parameters

@@ -58,12 +58,15 @@ ON_ACCOUNT = frozenset(
 MAX_ARN = 2048
 _COMPARED = frozenset({"PolicyArn", "PermissionsBoundary", "NewPath", "NewUserName", "NewGroupName"})
 """Parameters that become a resource or the value of a condition key before the action checks them."""
-BOUNDARY, POLICY = "iam:permissionsboundary", "iam:policyarn"
-"""Condition keys: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html"""
+BOUNDARY = "iam:permissionsboundary"
+"""The condition key for the ARN of a permissions boundary."""
+POLICY = "iam:policyarn"
+"""The condition key for the ARN of a managed policy. Both keys are described in
+https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html"""
 
 
 async def authorize(call: Call) -> None:
-    """Raises IamError AccessDenied, MissingAuthenticationToken."""
+    """Check that the caller may make a call. Raises IamError AccessDenied, MissingAuthenticationToken."""
     identity = call.x.identity
     operation = call.x.operation
     if identity.account is None:
@@ -106,7 +109,7 @@ def _check_lengths(call: Call, tags: dict[str, str | None]) -> None:
 
 
 async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
-    """They need no allow. An explicit deny of one refuses the call."""
+    """Refuse a purge if one of its removals is explicitly denied. They need no allow."""
     x = call.x
     async for action, resource, policy in in_turns(await _removals(call)):
         permission = replace(x.operation.permission, action=action)
@@ -117,7 +120,10 @@ async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
 
 
 async def _authorize_sts(call: Call) -> None:
-    """A session adds no rights, so it needs no allow. An explicit deny refuses it."""
+    """Refuse a call of STS that a policy or a fixed rule denies.
+
+    A session adds no permissions, so it needs no allow.
+    """
     x = call.x
     if x.operation.name == "GetCallerIdentity":
         return
@@ -139,7 +145,7 @@ def _denied(
     *,
     shown: bool = False,
 ) -> IamError:
-    """The log has the ``reason``. ``shown``: the client gets it too."""
+    """The error for a refused call. The log has the ``reason``, and with ``shown`` the client gets it."""
     text = (
         f"User: {caller_name(call.x.identity)} is not authorized to perform: {action} on resource: {resource}"
     )

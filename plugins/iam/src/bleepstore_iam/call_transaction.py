@@ -47,9 +47,9 @@ class Transaction:
     async def authorized(
         self, action: str, parameters: Mapping[str, str], *, own_keys: bool, extra: str
     ) -> Call:
-        """Raises IamError AccessDenied, and S3Error if the caller's key is no longer valid.
+        """Create and authorize a call. ``extra`` is a further policy of the caller, or ``""``.
 
-        ``extra``: a further policy of the caller, or ``""``.
+        Raises IamError AccessDenied, and S3Error if the caller's key is no longer valid.
         """
         identity = self._x.authentication.identity = await renewed_identity(self._x)
         if extra:
@@ -62,7 +62,10 @@ class Transaction:
         return call
 
     async def decision(self, action: str) -> Decision:
-        """Raises S3Error if the caller's key is no longer valid."""
+        """Decide about an action by the caller's policies.
+
+        Raises S3Error if the caller's key is no longer valid.
+        """
         identity = self._x.authentication.identity = await renewed_identity(self._x)
         if identity.account is None:
             return Decision.ABSTAIN
@@ -72,7 +75,10 @@ class Transaction:
         )
 
     async def commit(self) -> None:
-        """Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
+        """Write the changes of all calls.
+
+        Raises Refused IAM_CHANGED if another call was faster, and engine errors.
+        """
         await self._changes.write(self._x)
 
 

@@ -96,7 +96,7 @@ class QueryService(Service):
     def __init__(
         self, name: str, operations: Sequence[Operation], intercept: ExchangeWrapper | None = None
     ) -> None:
-        """``operations``: the operations of S3. ``intercept`` wraps the call after its authentication."""
+        # `operations` are those of S3. `intercept` wraps the call after its authentication.
         self._intercept = intercept
         self._name = name
         self._operations = operations

@@ -74,7 +74,7 @@ async def _with_key(call: Call, access_key: str, token: str) -> SimulatedCaller:
 
 
 async def _why_unusable(call: Call, access_key: str) -> str:
-    """Raises IamError NoSuchEntity."""
+    """The reason why an access key cannot sign. Raises IamError NoSuchEntity."""
     owner = await call.body(key_document(access_key))
     if owner is None:
         hint = " A temporary key needs its session token." if access_key.startswith(PREFIX) else ""

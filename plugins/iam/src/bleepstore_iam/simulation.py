@@ -78,7 +78,7 @@ async def simulate_principal_policy(call: Call) -> Result:
 
 
 async def simulate_custom_policy(call: Call) -> Result:
-    """SimulateCustomPolicy: the rights of a user with only the given policies."""
+    """SimulateCustomPolicy: the permissions of a user with only the given policies."""
     policies, boundary = _given(call)
     if "ResourcePolicy" in call.parameters or not policies:
         raise IamError("InvalidInput", "PolicyInputList is missing, or ResourcePolicy was given.")

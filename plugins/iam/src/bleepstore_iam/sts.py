@@ -1,4 +1,4 @@
-"""The actions of STS. There are no roles: a session has the rights of its caller, or fewer.
+"""The actions of STS. There are no roles: a session has the permissions of its caller, or fewer.
 
 See ``specs/sessions.md``. Authority: https://docs.aws.amazon.com/STS/latest/APIReference/ and the SDK's
 model.
@@ -68,7 +68,7 @@ async def get_session_token(call: Call) -> Result:
 
 
 async def get_federation_token(call: Call) -> Result:
-    """GetFederationToken: without a policy, the session has no rights."""
+    """GetFederationToken: without a policy, the session has no permissions."""
     name = _name(call, "Name")
     claims = Claims(call.x.now, name, FEDERATED + name, _policy(call), await _managed_policies(call))
     reply, session = await _new_session(call, claims, TOKEN_SECONDS)
@@ -110,7 +110,7 @@ async def _new_session(
 
 
 def _name(call: Call, parameter: str) -> str:
-    """Raises IamError ValidationError."""
+    """The checked name of a session. Raises IamError ValidationError."""
     name = call.parameters.get(parameter, "")
     if not NAME.fullmatch(name):
         raise IamError("ValidationError", f"{parameter} must have 1 to 64 letters, digits or any of _+=,.@-")
@@ -118,7 +118,7 @@ def _name(call: Call, parameter: str) -> str:
 
 
 def _duration(call: Call, default: int, maximum: int) -> int:
-    """Seconds. Raises IamError ValidationError."""
+    """The checked parameter ``DurationSeconds``. Raises IamError ValidationError."""
     text = call.parameters.get("DurationSeconds") or str(default)
     if not (text.isascii() and text.isdecimal() and len(text) < 10 and MIN_SECONDS <= int(text) <= maximum):
         raise IamError("ValidationError", f"DurationSeconds must be {MIN_SECONDS} to {maximum}.")
@@ -149,7 +149,10 @@ def _policy(call: Call) -> str:
 
 
 def _policy_arns(call: Call) -> list[str]:
-    """Raises IamError ValidationError for another form, because ignoring it would give all rights."""
+    """The list parameter ``PolicyArns``.
+
+    Raises IamError ValidationError for another form, because ignoring it would give all permissions.
+    """
     arns = call.listed("PolicyArns", "arn")
     if len(arns) < sum(name.startswith("PolicyArn") for name, value in call.parameters.items() if value):
         raise IamError("ValidationError", "PolicyArns must be PolicyArns.member.1.arn, .2.arn and so on.")

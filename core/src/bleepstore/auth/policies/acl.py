@@ -43,7 +43,7 @@ _INVENTED_ID = re.compile(r"[\w-]{1,128}", re.ASCII)
 
 @dataclass(slots=True, eq=False, repr=False)
 class Grant(HashableValue):
-    """``grantee``, a canonical id or a group's URI, has ``permission``."""
+    """An entry of an ACL. ``grantee`` is a canonical id or the URI of a group."""
 
     grantee: str
     permission: str
@@ -56,7 +56,7 @@ class Acl(HashableValue):
 
 
 def private(owner: str) -> Acl:
-    """The default ACL: only the owner has rights."""
+    """The default ACL: only the owner has permissions."""
     return Acl(owner, (Grant(owner, "FULL_CONTROL"),))
 
 
@@ -175,7 +175,7 @@ def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> byte
 
 
 def _grantees(header: str, value: str, services: Services) -> Iterable[str]:
-    """``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
+    """Parse ``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
     accounts = services.accounts
     any_name = is_lenient(services)
     for item in value.split(","):

@@ -70,13 +70,13 @@ def _read(stored: bytes) -> shapes.PublicAccessBlockConfiguration:
 
 
 async def reject_disabled_acls(x: Exchange) -> None:
-    """Raises S3Error AccessControlListNotSupported if a setting disables ACLs in the bucket."""
+    """Refuse with S3Error AccessControlListNotSupported if a setting disables ACLs in the bucket."""
     if await ownership(x.services, x.loaded_bucket) == ENFORCED and not acl.dialect_ignores_acls(x.services):
         raise S3Error("AccessControlListNotSupported")
 
 
 async def reject_public_acl(x: Exchange, stored: bytes | None) -> None:
-    """Raises S3Error AccessDenied for a public ACL, if the bucket blocks public ACLs."""
+    """Refuse a public ACL with S3Error AccessDenied, if the bucket blocks public ACLs."""
     if acl.is_public(stored) and (await public_access(x.services, x.loaded_bucket)).block_public_acls:
         raise access_denied("the bucket's public access block refuses public ACLs (BlockPublicAcls)")
 
@@ -115,7 +115,7 @@ async def requested_acl(x: Exchange, body: bytes) -> bytes | None:
 
 
 def _require_private(x: Exchange, body: bytes) -> None:
-    """Raises S3Error NotImplemented if the request grants anything to others than the owner."""
+    """Refuse with S3Error NotImplemented if the request grants anything to anyone but the owner."""
     is_private = acl.ACL_HEADERS.isdisjoint(x.headers) or acl.asks_for_private(x)
     if is_private and (body or not acl.asks_for_private(x)):
         document = _read_document(body)

@@ -49,7 +49,7 @@ UpdateObjectEncryption
 """AWS has CreateSession in the service ``s3express``."""
 
 LISTEN = "s3:ListenBucketNotification"
-"""The right to watch the events of a bucket. AWS does not have it. ``s3:List*`` includes it."""
+"""The permission to watch the events of a bucket. AWS does not have it. ``s3:List*`` includes it."""
 ACTIONS = frozenset({LISTEN.lower(), *(f"s3:{name.lower()}" for name in BUCKET_POLICY_NAMES.split())})
 """The names are in lower case, because IAM ignores the case of actions."""
 _WITHOUT_THE_WORD = frozenset(

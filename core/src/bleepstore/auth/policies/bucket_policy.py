@@ -11,8 +11,8 @@ MinIO's, can rewrite the statements before they are read.
   resources;
 - without a dialect, also an unknown principal, or a condition key that the actions do not have.
 
-A policy is stored as it was put, and :func:`compile_policy` reads it for requests. It skips the size and the
-last two checks: a policy must stay in effect after one of its principals is removed.
+A policy is stored as it was put, and :func:`compile_policy` reads it for requests. That ignores the size,
+whether principals exist, and whether condition keys fit. So a policy stays in effect if a principal is gone.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-language-overview.html
 """

@@ -107,7 +107,10 @@ def _header(name: str) -> _Read:
 
 
 def _encryption(suffix: str) -> _Read:
-    """Parts do not repeat the encryption headers of CreateMultipartUpload, so these count for them too."""
+    """A reader of an encryption header.
+
+    Parts do not repeat the encryption headers of CreateMultipartUpload, so these count for them too.
+    """
 
     def read(access: Access, _: str) -> str | None:
         x = access.exchange
@@ -150,7 +153,7 @@ def _auth_type(access: Access, _: str) -> str | None:
 
 
 def _signature_age(access: Access, key: str) -> str | None:
-    """Milliseconds between the signature of a presigned URL or form and its use; 0 for Signature Version 2.
+    """The age of a presigned URL or a form, in milliseconds; 0 for Signature Version 2.
 
     Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/bucket-policy-s3-sigv4-conditions.html
     """
@@ -188,7 +191,7 @@ def _creates(access: Access, _: str) -> str:
 
 
 def _copy_source(access: Access, _: str) -> str | None:
-    """``BUCKET/KEY``, decoded."""
+    """The decoded copy source, as ``BUCKET/KEY``."""
     header = access.exchange.headers.get("x-amz-copy-source")
     if header is None:
         return None
@@ -279,7 +282,7 @@ def _resource_account(access: Access, key: str) -> str:
 
 
 def _token_issue_time(access: Access, _: str) -> str | None:
-    """The time has milliseconds, so that a session that begins just after a revocation stays valid."""
+    # The time has milliseconds, so that a session that begins just after a revocation stays valid.
     session = access.identity.session
     if session is None:
         return None

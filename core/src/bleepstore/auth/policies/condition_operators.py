@@ -73,7 +73,7 @@ def _in_network(found: str, wanted: Any) -> bool:
 
 @lru_cache(maxsize=64)
 def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-    """The result is cached, because a policy can compare one address with thousands of networks."""
+    # The result is cached, because a policy can compare one address with thousands of networks.
     try:
         address = ipaddress.ip_address(text.partition("%")[0])
     except ValueError:
@@ -102,7 +102,7 @@ def _number(text: str) -> float:
 
 
 def _date(text: str) -> float:
-    """Seconds since 1970, from an ISO 8601 time or from the number itself."""
+    """Parse an ISO 8601 time or a number into seconds since 1970."""
     if text.isascii() and text.isdecimal() and len(text) <= 12:
         return float(text)
     at = datetime.fromisoformat(text if len(text) <= _MAX_VALUE else "")

@@ -30,7 +30,7 @@ class _Resources(PatternSet):
 
     suffix: str = ""
     protects: bool = False
-    """A match takes a right away. Then a pattern also matches the buckets that it matches at AWS."""
+    """A match takes a permission away. Then a pattern also matches the buckets that it matches at AWS."""
 
     def has(self, text: str) -> bool:
         if "/" in text or not text.startswith(ARN):

@@ -1,6 +1,6 @@
-"""The rights for a copy that keeps all properties of its source, as a rename and an undo make it.
+"""The permissions for a copy that keeps all properties of its source, as a rename and an undo make it.
 
-They are the rights of a CopyObject with the same result. Conditions of policies are decided with the
+They are the permissions of a CopyObject with the same result. Conditions of policies are decided with the
 properties of the source, and not with headers of the request.
 """
 

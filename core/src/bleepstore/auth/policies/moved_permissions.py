@@ -44,7 +44,7 @@ _ABSTAIN = Decision.ABSTAIN
 @dataclass(slots=True, kw_only=True)
 class Affected:
     everyone: bool = False
-    """Anonymous clients are affected. Users who have only the rights of everyone are not named."""
+    """Anonymous clients are affected. Users who have only the permissions of everyone are not named."""
     names: list[str] = field(default_factory=list)
 
 
@@ -62,17 +62,20 @@ class _Place(NamedTuple):
 async def changed_permissions(
     x: Exchange, source: BucketRecord, target: BucketRecord, folders: Sequence[tuple[str, str]]
 ) -> ChangedPermissions:
-    """``folders``: the old prefixes in ``source`` with their new ones in ``target``."""
+    """Find who loses or gains access if folders move.
+
+    ``folders`` has the old prefixes in ``source`` with their new ones in ``target``.
+    """
     changes = ChangedPermissions(Affected(), Affected())
     if not folders:
         return changes
     places = await _place(x.services, source), await _place(x.services, target)
     async for name, user_name, identity in _principals(x.services):
         try:
-            rights = _Rights(x, identity, *places)
+            permissions = _Permissions(x, identity, *places)
         except S3Error:
             continue  # a damaged policy refuses all requests of its user, and must not prevent the move
-        found = await rights.changes(folders)
+        found = await permissions.changes(folders)
         for group, is_affected in zip(changes, found, strict=True):
             if is_affected and identity is ANONYMOUS:
                 group.everyone = True
@@ -91,7 +94,10 @@ class LostDenies(NamedTuple):
 
 
 async def lost_denies(services: Services, source: BucketRecord, copy: str) -> LostDenies:
-    """``copy``: the name of a bucket without a policy, which has the objects of ``source``."""
+    """Find the denies that cover ``source`` and not its copy.
+
+    ``copy`` is the name of a bucket without a policy, which has the objects of ``source``.
+    """
     place = await _place(services, source)
     lost = LostDenies([statement.origin for statement in place.statements if not statement.allow], [])
     async for name, user_name, identity in _principals(services):
@@ -129,7 +135,10 @@ async def _place(services: Services, bucket: BucketRecord) -> _Place:
 
 
 async def _principals(services: Services) -> AsyncIterator[tuple[str, str, Identity]]:
-    """Each with its name, and with the name of the user if it is an access key. A key follows its user."""
+    """Yield each caller's name, the name of its user if it is an access key, and its identity.
+
+    A key follows its user.
+    """
     first = services.accounts.first
     yield "", "", ANONYMOUS
     async for entry in in_turns(services.settings.auth.users):
@@ -145,8 +154,8 @@ async def _principals(services: Services) -> AsyncIterator[tuple[str, str, Ident
             yield f"an access key of {user.name}", user.name, identity
 
 
-class _Rights:
-    """The rights of one principal at the source and at the target."""
+class _Permissions:
+    """The permissions of one principal at the source and at the target."""
 
     def __init__(self, x: Exchange, identity: Identity, source: _Place, target: _Place) -> None:
         self._x = x
@@ -157,7 +166,7 @@ class _Rights:
         """The policies of the key, the boundary and last the user. Each must allow a request."""
 
     async def changes(self, folders: Sequence[tuple[str, str]]) -> tuple[bool, bool]:
-        """Whether the principal loses a right, and whether it gains one that was denied."""
+        """Whether the principal loses a permission, and whether it gains one that was denied."""
         patterns = list(self._patterns())
         loses = False
         gains = False
@@ -193,7 +202,10 @@ class _Rights:
         )
 
     def _decide(self, place: _Place, permission: Permission, key: str, *, with_public: bool) -> Decision:
-        """Decide like ``decision.decide``. ``with_public`` gives public rights also to users and accounts."""
+        """Decide like ``decision.decide``.
+
+        ``with_public`` gives public permissions also to users and accounts.
+        """
         identity = self._identity
         bucket = place.bucket
         access = Access(

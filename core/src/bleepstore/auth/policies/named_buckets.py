@@ -28,7 +28,7 @@ log = logging.getLogger("bleepstore")
 
 
 class NamedBucket(NamedTuple):
-    """``BUCKET`` or ``OWNER/BUCKET`` in a setting."""
+    """A bucket as a setting names it: ``BUCKET`` or ``OWNER/BUCKET``."""
 
     name: str
     owner: str | None

@@ -37,7 +37,10 @@ class NamedFolder(NamedTuple):
 
 
 def named_folders(identity: Identity, dialect: Dialect | None) -> Iterator[NamedFolder]:
-    """Folders can repeat. The folders of the key and the session come first, as they are the narrowest."""
+    """Yield the folders that the policies of a caller name.
+
+    Folders can repeat. The folders of the key and the session come first, as they are the narrowest.
+    """
     for policy in required_policies(identity, dialect):
         for statement in policy.statements:
             if any(map(statement.actions.has, _ACTIONS)):
@@ -45,7 +48,7 @@ def named_folders(identity: Identity, dialect: Dialect | None) -> Iterator[Named
 
 
 def _of_statement(statement: Statement) -> Iterator[NamedFolder]:
-    """An allow names what it includes, and a deny what it excepts."""
+    """Yield the folders that an allow includes, or that a deny excepts."""
     resources = statement.resources
     listed = [prefix for text in listed_prefixes(statement) for prefix in _folders(text)]
     if not (statement.allow or resources.negated or listed):
@@ -79,7 +82,10 @@ def literal_start(pattern: str) -> tuple[str, str]:
 
 
 def _folders(pattern: str) -> Iterator[str]:
-    """``home/`` for ``home/*.txt``; ``home/`` and ``home/anna/`` for ``home/anna*``."""
+    """Yield the folders that a pattern names.
+
+    These are ``home/`` for ``home/*.txt``, and ``home/`` and ``home/anna/`` for ``home/anna*``.
+    """
     start, rest = literal_start(pattern)
     if len(start.encode(errors="replace")) > _MAX_KEY_BYTES or re.search(r"[\ud800-\udfff]", start):
         return

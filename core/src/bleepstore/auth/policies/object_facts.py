@@ -19,7 +19,7 @@ _REDIRECT = "x-amz-website-redirect-location"
 
 
 def upload_facts(attributes: Attributes, tags: bytes | None = None) -> dict[str, str | None]:
-    """``Access.facts`` of an upload with these properties, and without an ACL and a lock."""
+    """The ``Access.facts`` of an upload with these properties, and without an ACL and a lock."""
     facts = dict[str, str | None].fromkeys(OF_PROPERTIES)
     facts[f"s3:{_REDIRECT}"] = attributes.headers.get(_REDIRECT)
     facts["s3:x-amz-storage-class"] = attributes.storage_class

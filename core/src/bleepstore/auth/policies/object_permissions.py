@@ -10,6 +10,6 @@ READ_TAGS = Permission(action="s3:GetObjectTagging", right=AclRight.OWNER, on=Sc
 READ_ANNOTATIONS = Permission(action="s3:GetObjectAnnotation", right=AclRight.OWNER, on=Scope.OBJECT)
 READ_INCOMPLETE = Permission(action="s3:GetIncompleteUpload", right=AclRight.WRITE, on=Scope.BUCKET)
 """GetPart also needs it while the upload is in progress. ACLs grant it as they grant ListParts."""
-# ACLs grant these two together with the right to write.
+# ACLs grant these two together with the permission to write.
 SET_NEW_TAGS = Permission(action="s3:PutObjectTagging", right=AclRight.WRITE, on=Scope.BUCKET)
 SET_NEW_ANNOTATIONS = Permission(action="s3:PutObjectAnnotation", right=AclRight.WRITE, on=Scope.BUCKET)

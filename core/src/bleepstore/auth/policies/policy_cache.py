@@ -16,8 +16,12 @@ MAX_BYTES = 96 * 1024 * 1024
 """Maximum estimated memory of a cache. A policy of 500 characters counts as about 7 KB."""
 MAX_AGE = 3600.0
 """Seconds after which an entry gives way to a new one, so that changed policies do not fill the memory."""
-_POLICY, _STATEMENT, _VALUE = 1000, 1000, 400
-"""Estimated bytes of the objects of a policy, of a statement, and of a condition or value."""
+_POLICY = 1000
+"""Estimated bytes of the objects of a policy."""
+_STATEMENT = 1000
+"""Estimated bytes of a statement."""
+_VALUE = 400
+"""Estimated bytes of a condition or a value."""
 
 
 class PolicyCache(dict[Hashable, "Policy"]):
@@ -32,7 +36,7 @@ class PolicyCache(dict[Hashable, "Policy"]):
         """Servers in the threads of one process share the cache of user policies."""
 
     def add(self, key: Hashable, policy: Policy, document: str | bytes) -> None:
-        """``document``: the text in ``key``."""
+        """Cache a policy, and evict old ones. ``document`` is the text in ``key``."""
         size = _POLICY + 2 * sys.getsizeof(document) + sum(map(_statement_bytes, policy.statements))
         with self._lock:
             if key in self:

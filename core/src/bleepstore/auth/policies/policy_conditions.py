@@ -138,7 +138,7 @@ def _without_effect(operator: str, key: str, *, allow: bool) -> InvalidCondition
 
 
 def check_actions(conditions: Iterable[Condition], actions: Set[str], named: Set[str]) -> None:
-    """Raises :class:`InvalidCondition` for a key that the actions of the statement do not have.
+    """Check that the actions of a statement have its condition keys. Raises :class:`InvalidCondition`.
 
     ``actions``: all actions of the statement, in lower case. ``named``: those without a wildcard. Each of
     these must have the key.

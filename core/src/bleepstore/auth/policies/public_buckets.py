@@ -14,7 +14,7 @@ from bleepstore.metadata import BucketRecord
 
 
 async def is_public(services: Services, bucket: BucketRecord) -> bool:
-    """Whether the ACL or the policy of a bucket gives rights to everyone, and nothing blocks that."""
+    """Whether the ACL or the policy of a bucket gives permissions to everyone, and nothing blocks that."""
     if acl.is_public(bucket.acl):
         ignored = (await public_access(services, bucket)).ignore_public_acls
         if not ignored and await ownership(services, bucket) != ENFORCED:

@@ -61,7 +61,10 @@ def _allows_without_naming(policy: Policy, access: Access) -> bool:
 
 
 def _names(statement: Statement, action: str) -> bool:
-    """A dialect has already rewritten ``admin:*`` to ``bleepstore:*``."""
+    """Whether a statement names the action with the prefix ``bleepstore:``.
+
+    A dialect has already rewritten ``admin:*`` to ``bleepstore:*``.
+    """
     return not statement.actions.negated and any(
         pattern.text.startswith(OWN_SERVICE) and pattern.matches(action.lower())
         for pattern in statement.actions.patterns

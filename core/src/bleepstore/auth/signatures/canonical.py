@@ -92,7 +92,7 @@ def canonical_request(method: str, path: str, query: str, headers: str, signed: 
 
 
 def string_to_sign(date: str, scope: str, request: str) -> str:
-    """``date``: ``YYYYMMDDTHHMMSSZ``. ``scope``: ``DATE/REGION/SERVICE/aws4_request``."""
+    """The text to sign. ``date`` is ``YYYYMMDDTHHMMSSZ``, ``scope`` ``DATE/REGION/SERVICE/aws4_request``."""
     return f"{ALGORITHM}\n{date}\n{scope}\n{hashlib.sha256(request.encode('latin-1')).hexdigest()}"
 
 

@@ -17,7 +17,7 @@ class RunningSignature:
     __slots__ = ("_date", "_key", "_previous", "_scope")
 
     def __init__(self, key: bytes, date: str, scope: str, seed: str) -> None:
-        """``seed`` is the signature of the headers, in hex."""
+        """Start the chain with ``seed``, the signature of the headers in hex."""
         self._key = key
         self._date = date
         self._scope = scope

@@ -55,9 +55,9 @@ class PostPolicy:
     """Minimum and maximum size of the file, in bytes."""
 
     def check(self, fields: Mapping[str, str], bucket: str, now: int) -> None:
-        """Raise S3Error AccessDenied unless the form meets all conditions.
+        """Check that the form meets all conditions. Raises S3Error AccessDenied.
 
-        ``fields`` by lower-case name, with ``${filename}`` replaced.
+        ``fields`` has lower-case names, and ``${filename}`` is already replaced.
         """
         if now > self.expiration:
             raise _denied("Policy expired.")

@@ -16,7 +16,7 @@ class TimedAuthenticator(Authenticator):
     """The base class of both versions of signatures."""
 
     def check_clock(self, x: Exchange, at: int, date: str) -> None:
-        """Raises S3Error RequestTimeTooSkewed. ``date``: the text of ``at`` in the request."""
+        """Check that ``at``, sent as ``date``, is about now. Raises S3Error RequestTimeTooSkewed."""
         if abs(x.now - at) > SKEW:
             raise S3Error(
                 "RequestTimeTooSkewed",
@@ -26,7 +26,7 @@ class TimedAuthenticator(Authenticator):
             )
 
     def check_lifetime(self, x: Exchange, at: int, seconds: int, elements: Mapping[str, str]) -> None:
-        """Raises S3Error AccessDenied, with these ``elements``, before ``at`` and ``seconds`` after it."""
+        """Refuse outside of the ``seconds`` after ``at``, with S3Error AccessDenied and ``elements``."""
         if x.now < at - SKEW:
             raise S3Error("AccessDenied", "Request is not yet valid")
         until = at + seconds * 1000
@@ -34,7 +34,7 @@ class TimedAuthenticator(Authenticator):
             raise _expired(x, until, elements)
 
     def check_expiry(self, x: Exchange, until: int) -> None:
-        """Raises S3Error AccessDenied after ``until``."""
+        """Refuse with S3Error AccessDenied after ``until``."""
         if x.now > until:
             raise _expired(x, until, {})
 

@@ -18,8 +18,10 @@ MAX_AGE = 3600.0
 """Seconds after which a new signer empties the cache, so that those of earlier days do not stay."""
 MAX_CACHED_LENGTH = 1024
 """Maximum length of region and signed headers together, in characters, for a signer in the cache."""
-_SIGNER, _TEXT = 1500, 200
-"""Estimated bytes of a signer with its user, and of the objects that hold one text."""
+_SIGNER = 1500
+"""Estimated bytes of a signer with its user."""
+_TEXT = 200
+"""Estimated bytes of the objects that hold one text."""
 
 H = TypeVar("H", bound=Hashable)
 
@@ -37,7 +39,7 @@ class SignerCache(dict[tuple[str, str], Signer]):
         self._emptied = monotonic()
 
     def add(self, signer: Signer) -> None:
-        """Call it only after a signature was verified, so that anonymous clients cannot fill the cache."""
+        """Cache a signer. Verify its signature first, so that anonymous clients cannot fill the cache."""
         # The service of a cached signer is not checked again, so only signers for S3 are cached.
         if not signer.scope.endswith("/s3/aws4_request"):
             return
@@ -45,7 +47,9 @@ class SignerCache(dict[tuple[str, str], Signer]):
             return
         if self._bytes >= MAX_BYTES or monotonic() - self._emptied > MAX_AGE:
             self.clear()
-            self._shared, self._bytes, self._emptied = {}, 0, monotonic()
+            self._shared = {}
+            self._bytes = 0
+            self._emptied = monotonic()
         identity = signer.identity
         if identity.user is not None:
             identity = replace(identity, user=self._with_shared_policies(identity.user))

@@ -25,7 +25,7 @@ async def find_signer(
 
 
 def is_current(identity: Identity, x: Exchange) -> bool:
-    """Whether an identity from an earlier request is valid for this one, with the same rights."""
+    """Whether an identity from an earlier request is valid for this one, with the same permissions."""
     if identity.expires is not None and identity.expires <= x.now:
         return False
     return identity.iam_seq is None or identity.iam_seq == x.services.metadata.iam_seq
@@ -34,7 +34,7 @@ def is_current(identity: Identity, x: Exchange) -> bool:
 async def renewed_identity(x: Exchange) -> Identity:
     """The identity of the request, with the current policies.
 
-    Raises S3Error as :func:`find_signer` does, also if the access key has another secret key or user now.
+    Raises S3Error as :func:`find_signer` does, and if the access key has another secret key or user now.
     """
     identity = x.identity
     session = x.identity.session

@@ -62,7 +62,7 @@ class SignatureV2(TimedAuthenticator):
     """The authenticator for Signature Version 2."""
 
     def __init__(self, accounts: Accounts, *, headers: bool) -> None:
-        """``headers``: accept the Authorization header too, not only presigned URLs and forms."""
+        """Accept presigned URLs and forms, and with ``headers`` also the Authorization header."""
         self._accounts = accounts
         self._headers = headers
 

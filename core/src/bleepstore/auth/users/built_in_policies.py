@@ -1,7 +1,7 @@
 """The built-in managed policies, which every server has.
 
 They are attached by the ARN ``arn:aws:iam::aws:policy/NAME``, and apply to all buckets. To give the same
-rights on a bucket or a folder only, ``bleepstore user`` creates an inline policy.
+permissions on a bucket or a folder only, ``bleepstore user`` creates an inline policy.
 
 The policies of AWS are copies from https://docs.aws.amazon.com/aws-managed-policy/latest/reference/. Actions
 of services that this server does not have are without effect.
@@ -120,7 +120,10 @@ def _check_rights(rights: str) -> None:
 
 
 def _policy_name(rights: str, place: str) -> str:
-    """``read-only@lake+raw+``: a slash becomes ``+``, and a byte that names cannot contain ``=XX``."""
+    """The name of an inline policy, such as ``read-only@lake+raw+``.
+
+    A slash becomes ``+``, and a byte that names cannot contain becomes ``=XX``.
+    """
     bucket, folder = bucket_and_folder(place)
     path = quote(f"/{folder}" if folder else "").replace("~", "%7E")
     name = f"{rights}@{bucket}{path.replace('%', '=').replace('/', '+')}"
@@ -131,9 +134,10 @@ def _policy_name(rights: str, place: str) -> str:
 
 
 def granted_rights(policy_name: str) -> str | None:
-    """``read-only:lake/raw/`` for the name of a policy from :func:`call_to_grant`.
+    """Convert the name of a policy from :func:`call_to_grant` to a text such as ``read-only:lake/raw/``.
 
-    ``None`` for other names, and if the name of a long folder was shortened: use :func:`rights_in` then.
+    Returns ``None`` for other names, and if the name of a long folder was shortened: use :func:`rights_in`
+    then.
     """
     rights, _, encoded = policy_name.partition("@")
     place = unquote(encoded.replace("+", "/").replace("=", "%"))

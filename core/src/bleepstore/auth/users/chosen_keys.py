@@ -14,7 +14,10 @@ ACCESS_KEY = re.compile(rf"[!-+\-.0-~]{{1,{MAX_ACCESS_KEY_LENGTH}}}")
 
 
 def check_access_key(access_key: str) -> None:
-    """Raises ValueError, whose message begins with "access key". It does not quote the key."""
+    """Check a chosen access key.
+
+    Raises ValueError, whose message begins with "access key". It does not quote the key.
+    """
     if not 1 <= len(access_key) <= MAX_ACCESS_KEY_LENGTH:
         raise ValueError(f"access key must have 1 to {MAX_ACCESS_KEY_LENGTH} characters")
     for position, character in enumerate(access_key, 1):
@@ -26,7 +29,10 @@ def check_access_key(access_key: str) -> None:
 
 
 def check_secret_key(secret_key: Secret) -> None:
-    """Raises ValueError, whose message begins with "secret key". It shows no part of the secret."""
+    """Check a chosen secret key.
+
+    Raises ValueError, whose message begins with "secret key". It shows no part of the secret.
+    """
     text = secret_key.reveal()
     if not MIN_SECRET_LENGTH <= len(text) <= MAX_SECRET_LENGTH:
         raise ValueError(f"secret key must have {MIN_SECRET_LENGTH} to {MAX_SECRET_LENGTH} characters")

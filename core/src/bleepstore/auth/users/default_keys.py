@@ -36,7 +36,7 @@ class DefaultKeyGuard(Authenticator):
         server: ServerSettings,
         allows_origin: Callable[[Exchange, str], Awaitable[bool]],
     ) -> None:
-        """``allows_origin``: whether the bucket's CORS rules allow a page of an origin to send a request."""
+        """Guard the authenticators. ``allows_origin`` asks the bucket's CORS rules about an origin."""
         self._authenticators = tuple(authenticators)
         self._accounts = accounts
         self._allows_origin = allows_origin

@@ -43,7 +43,7 @@ class IamApi(NamedTuple):
 
 
 def iam_api(x: Exchange) -> IamApi:
-    """Raises S3Error NotImplemented without the plugin."""
+    """The API of the IAM plugin. Raises S3Error NotImplemented without the plugin."""
     api = x.services.shared.get(IamApi)
     if api is None:
         raise S3Error("NotImplemented", MISSING)

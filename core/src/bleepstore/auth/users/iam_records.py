@@ -12,10 +12,10 @@
 IAM ignores the case of names, so the names of documents are in lower case. Times are milliseconds since 1970.
 
 ``attached`` of a user or a group lists managed policies: a built-in policy by its ARN, any other by
-``ARN#ID``. Because of the id, a new policy with the name of a deleted one gives no rights. The permissions
-boundary of a user is an item of the same list, with the prefix :data:`BOUNDARY`. Older releases that do not
-know such items reject the requests of the user. They would ignore a boundary in a document of its own.
-Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html
+``ARN#ID``. Because of the id, a new policy with the name of a deleted one gives no permissions. The
+permissions boundary of a user is an item of the same list, with the prefix :data:`BOUNDARY`. Older releases
+that do not know such items reject the requests of the user. They would ignore a boundary in a document of its
+own. Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ class KeyRecord:
     made_from: str
     """Name of the key in the file."""
     active: bool = True
-    sealed: str = ""
+    sealed: str = ""  # "encrypted"; the name stays, because it is a key of the stored JSON
     """A chosen secret key, encrypted. Otherwise the secret key is derived from ``salt``."""
     expires: int | None = None
     policy: str = ""
-    """A document that narrows the rights of the user."""
+    """A document that narrows the permissions of the user."""
     configured: bool = False
-    """It is from the setting ``users``. If it is not sealed, only the configuration has its secret key."""
+    """It is from the setting ``users``. Without ``sealed``, only the configuration has its secret key."""
     name: str = ""
     description: str = ""
 
@@ -81,7 +81,7 @@ class Named:
         return f"{cls.kind}/{name.lower()}"
 
     def arn(self, account: str) -> str:
-        """``account``: the number of the account."""
+        """The ARN in the account with this number."""
         return f"arn:aws:iam::{account}:{self.kind}{self.path}{self.name}"
 
     def dump(self) -> bytes:
@@ -176,8 +176,10 @@ class UserRecord(Entity):
     """Unique ids of groups: a new group with the name of a deleted one does not get its members."""
     keys: list[KeyRecord] = field(default_factory=list)
     boundary: str = ""
-    """The permissions boundary, a managed policy that limits the rights from all others. It has the form of
-    an item of ``attached``."""
+    """The permissions boundary, a managed policy that limits the permissions from all others.
+
+    It has the form of an item of ``attached``.
+    """
 
     def dump(self) -> bytes:
         """The document."""

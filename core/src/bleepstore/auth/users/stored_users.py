@@ -44,7 +44,7 @@ class StoredUsers:
         new_id: Callable[[], str],
         configured: Sequence[IamUserSettings] = (),
     ) -> None:
-        """``region``: shown as the region in which a key was last used. ``configured``: setting ``users``."""
+        # `region` is shown as the region in which a key was last used. `configured` is the setting `users`.
         self._configured = {key.access_key: key.secret_key for user in configured for key in user.key_pairs}
         self._metadata = metadata
         self._region = region
@@ -80,7 +80,7 @@ class StoredUsers:
         return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
 
     def secret_of(self, key: KeyRecord) -> Secret | None:
-        """``None`` if the key file lacks the key for it, and the configuration does not have it."""
+        """The secret key, from the key file or else the configuration; ``None`` if neither has it."""
         return self.stored_secret(key) or (self._configured.get(key.id) if key.configured else None)
 
     def stored_secret(self, key: KeyRecord) -> Secret | None:
@@ -195,7 +195,7 @@ class StoredUsers:
         )
 
     async def _without_secret(self) -> _WithoutSecret:
-        """Reads all users only if they or the file have changed."""
+        """The users without a secret key. Reads all users only if they or the key file have changed."""
         cached = self._without_key.entries(self._metadata)
         known = self._key_file.names()
         if (names := cached.get(known)) is None:
@@ -241,7 +241,7 @@ class StoredUsers:
             write.add_done_callback(self._writes.discard)
 
     def forget_uses(self) -> None:
-        """Call this if the store has lost the records of :meth:`note_use`."""
+        """Forget which uses :meth:`note_use` has recorded, after the store has lost these records."""
         self._used.clear()
 
     async def _write_use(self, access_key: str, service: str, now: int) -> None:
@@ -263,16 +263,16 @@ class StoredUsers:
             self._used.pop(access_key, None)  # the next request tries it again
 
     def new_secret(self, access_key: str, salt: str) -> tuple[Secret, str]:
-        """See :meth:`bleepstore.auth.users.key_file.KeyFile.new_secret`. Raises KeyFileUnusable."""
+        """Derive a secret key with ``KeyFile.new_secret``. Raises KeyFileUnusable."""
         # In a cluster all nodes need the same file, so none of them may create one.
         return self._key_file.new_secret(access_key, salt, make=not self._metadata.replicated)
 
     def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
-        """See :meth:`bleepstore.auth.users.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
+        """Encrypt a chosen secret key with ``KeyFile.encrypt``. Raises KeyFileUnusable."""
         return self._key_file.encrypt(access_key, secret, make=not self._metadata.replicated)
 
     async def encrypt_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
-        """Seal like :meth:`seal`, but do not replace a lost key file that other users need."""
+        """Encrypt like :meth:`seal`, but do not replace a lost key file that other users need."""
         if not self._key_file.names() and (await self._without_secret()).key_file:
             return self._key_file.encrypt(access_key, secret, make=False)
         return self.seal(access_key, secret)

@@ -38,7 +38,7 @@ class AlertSettings(HashableValue):
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
 
     def __post_init__(self) -> None:
-        """Raises ValueError. The messages do not contain the URLs, which are secrets."""
+        """Check the settings. Raises ValueError. The messages do not contain the URLs, which are secrets."""
         for name, url in (("url", self.url), ("heartbeat_url", self.heartbeat_url)):
             if url:
                 if not _is_address(url.reveal()):

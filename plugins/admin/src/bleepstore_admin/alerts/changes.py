@@ -38,7 +38,7 @@ class ChangeFinder:
         self._first_seen: dict[tuple[str, Event], float] = {}
 
     def due(self, nodes: Sequence[NodeStatus], announced: Mapping[str, Entry], now: float) -> list[Change]:
-        """Call it after each round. ``now``: seconds."""
+        """The changes to announce now. Call it after each round. ``now`` is in seconds."""
         changes = _changes(nodes, announced)
         self._first_seen = {key: self._first_seen.get(key, now) for key in (one[:2] for one in changes)}
         return [one for one in changes if _is_urgent(one) or now - self._first_seen[one[:2]] >= self._delay]
@@ -49,7 +49,7 @@ def _is_urgent(change: Change) -> bool:
 
 
 def _changes(nodes: Sequence[NodeStatus], announced: Mapping[str, Entry]) -> list[Change]:
-    """Critical problems come first, and ends last."""
+    """The changes since the last announcement: critical problems first, and ended ones last."""
     reports: dict[str, dict[str, Problem]] = {}
     for node in nodes:
         for problem in node.problems:

@@ -20,10 +20,16 @@ from bleepstore.terminal import counted, printable
 
 from bleepstore_admin.alerts.changes import Change
 
-MIN_BYTES, MAX_BYTES = 200, 1900
-"""Bounds of the limit for the member ``text``, with its title and its escapes."""
-MAX_ID, MAX_NODES, MAX_TEXT = 300, 200, 1000
-"""Bytes of the parts of one change."""
+MIN_BYTES = 200
+"""The lowest limit for the member ``text``, with its title and its escapes."""
+MAX_BYTES = 1900
+"""The highest limit for that member."""
+MAX_ID = 300
+"""Maximum bytes of the id of one change."""
+MAX_NODES = 200
+"""Maximum bytes of its list of nodes."""
+MAX_TEXT = 1000
+"""Maximum bytes of the text of its problem."""
 MAX_CHANGES = 10
 """Maximum changes in a message. The body must stay below the 32 KiB that ntfy reads for a template."""
 
@@ -41,7 +47,7 @@ class Message(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Bytes, which are at least as many as the characters that any receiver counts."""
+        """The size in bytes, which is at least the number of characters that any receiver counts."""
         return len(self.chat_text.encode())
 
     @property
@@ -84,11 +90,11 @@ FULL_SIZE = Limits()
 
 def first_message(store: str, changes: Sequence[Change], limits: Limits = FULL_SIZE) -> Message:
     """A message with as many of the first changes as fit. The first one is shortened if necessary."""
-    room = limits.size
-    message = _message(store, changes[:1], room)
-    while message.size > limits.size and room > 30:
-        room = room * 9 // 10
-        message = _message(store, changes[:1], room)
+    max_bytes = limits.size
+    message = _message(store, changes[:1], max_bytes)
+    while message.size > limits.size and max_bytes > 30:
+        max_bytes = max_bytes * 9 // 10
+        message = _message(store, changes[:1], max_bytes)
     for count in range(2, min(len(changes), limits.changes) + 1):
         longer = _message(store, changes[:count], limits.size)
         if longer.size > limits.size:
@@ -101,29 +107,32 @@ def test_message(store: str) -> Message:
     return Message(f"BleepStore {store}: test", "This is a test. Problems and their ends are sent here.")
 
 
-def _message(store: str, changes: Sequence[Change], room: int) -> Message:
+def _message(store: str, changes: Sequence[Change], max_bytes: int) -> Message:
     ends = sum(change.event == "ended" for change in changes)
     counts = [counted(len(changes) - ends, "problem")] if len(changes) > ends else []
     counts += [f"{counted(ends, 'problem')} ended"] if ends else []
     text, markdown = (
-        "\n\n".join(_paragraph(change, room, escape) for change in changes)
+        "\n\n".join(_paragraph(change, max_bytes, escape) for change in changes)
         for escape in (inert, inert_markdown)
     )
     return Message(f"BleepStore {store}: {', '.join(counts)}", text, changes, markdown)
 
 
-def _paragraph(change: Change, room: int, escape: Callable[[str], str]) -> str:
-    """``room``: bytes of the remedy. The other parts get fewer, so they are shortened first."""
+def _paragraph(change: Change, max_bytes: int, escape: Callable[[str], str]) -> str:
+    """The text about one change.
+
+    The remedy gets ``max_bytes``. The other parts get fewer, so they are shortened first.
+    """
     nodes = [node for node in change.entry.nodes if node]
     place = f" on {'node' if len(nodes) == 1 else 'nodes'} {', '.join(nodes)}" if nodes else ""
-    name = escape(_cut(change.id, min(MAX_ID, room // 2))) + _cut(place, min(MAX_NODES, room // 3))
+    name = escape(_cut(change.id, min(MAX_ID, max_bytes // 2))) + _cut(place, min(MAX_NODES, max_bytes // 3))
     if (problem := change.problem) is None:
         return f"ended: {name}"
-    text = escape(_cut(problem.text, min(MAX_TEXT, room * 2 // 3)))
-    return f"{problem.severity}: {name}\n{text}\nWhat to do: {inert_remedy(_cut(problem.remedy, room))}"
+    text = escape(_cut(problem.text, min(MAX_TEXT, max_bytes * 2 // 3)))
+    return f"{problem.severity}: {name}\n{text}\nWhat to do: {inert_remedy(_cut(problem.remedy, max_bytes))}"
 
 
 def _cut(text: str, size: int) -> str:
-    """Keys of objects can contain any character."""
+    """Make a text printable, and shorten it to ``size`` bytes. Keys of objects can contain any character."""
     data = printable(text).encode(errors="replace")
     return data.decode() if len(data) <= size else data[: size - 3].decode(errors="ignore") + "..."

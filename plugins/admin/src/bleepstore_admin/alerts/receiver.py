@@ -19,8 +19,10 @@ from bleepstore_admin.alerts.messages import Message
 
 TIMEOUT = 10.0
 """Seconds for a whole request."""
-BODY_TIMEOUT, MAX_BODY = 2.0, 64
-"""Seconds and bytes for the body of a reply. With a slower or longer one, the status alone decides."""
+BODY_TIMEOUT = 2.0
+"""Seconds for the body of a reply. With a slower one, the status alone decides."""
+MAX_BODY = 64
+"""Maximum bytes of the body of a reply. With a longer one, the status alone decides."""
 IGNORED = {
     "OK (not found)": "the monitor has no check with this address",
     "OK (rate limited)": "the monitor has ignored the call, because it gets too many",

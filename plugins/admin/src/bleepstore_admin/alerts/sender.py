@@ -170,11 +170,14 @@ def _update(waiting: dict[str, Change], due: Sequence[Change]) -> None:
     for id in [id for id, change in waiting.items() if change.event == "ended" and id not in due_ids]:
         del waiting[id]
     for change in due:
-        has_room = change.id in waiting or len(waiting) < MAX_WAITING
-        if has_room and change.event != "adjusted" and change.id != ALERTS_FAILING:
+        has_capacity = change.id in waiting or len(waiting) < MAX_WAITING
+        if has_capacity and change.event != "adjusted" and change.id != ALERTS_FAILING:
             waiting[change.id] = change
 
 
 def _is_sender(nodes: Sequence[NodeStatus], setting: str) -> bool:
-    """``nodes``: this node is the first. Before its first round it has no settings in the list."""
+    """Whether this node, the first of ``nodes``, has the lowest name of those with the setting.
+
+    Before its first round it has no settings in the list.
+    """
     return min((node.node for node in nodes if setting in node.alerts), default=None) == nodes[0].node

@@ -10,7 +10,10 @@ from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 
 @dataclass(frozen=True, slots=True)
 class AlertTest:
-    """It is in ``Services.shared`` if the server has a URL for alerts or for heartbeats."""
+    """Tests the receivers.
+
+    It is in ``Services.shared`` if the server has a URL for alerts or for heartbeats.
+    """
 
     run: Callable[[], Awaitable[dict[str, str | None]]]
     """Calls each URL once. Returns ``None`` or the reason of the failure, by the name of the setting."""

@@ -57,7 +57,10 @@ PROPERTY_CHANGES = tuple(
     )
     for action in actions
 )
-"""The rights to change existing objects. Policies often allow them only for some tags, ACLs or periods."""
+"""The permissions to change existing objects.
+
+Policies often allow them only for some tags, ACLs or periods.
+"""
 OF_FOLDERS = frozenset(
     f"s3:{action}"
     for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")
@@ -78,7 +81,7 @@ MAX_ARN = 2048
 
 
 async def list_bucket_rights(call: Call) -> Json:
-    """ListBucketRights: ``prefix`` is the folder for the rights to change objects."""
+    """ListBucketRights: ``prefix`` is the folder for the permissions to change objects."""
     await next_turn()
     bucket, prefix = await call.bucket(), call.query.get("prefix", "")
     allowed = [
@@ -121,7 +124,7 @@ async def list_bucket_rights(call: Call) -> Json:
 
 
 async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:
-    """Whether the caller may make the change. A right that depends on a condition counts."""
+    """Whether the caller may make the change. A permission that depends on a condition counts."""
     identity = call.identity
     access = Access(identity=identity, permission=change, bucket=bucket, key=prefix, exchange=call.exchange)
     decision = await decide(access)

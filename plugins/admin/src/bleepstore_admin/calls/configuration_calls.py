@@ -10,8 +10,10 @@ from bleepstore.admin_calls import Call, CallSpec, Json
 from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.settings import default_of, has_default, settable
 
-DEFAULT, COMPUTED = "default", "computed"
-"""Sources of values that are not configured. COMPUTED: chosen by the server or the program that runs it."""
+DEFAULT = "default"
+"""The source of a value that is not configured."""
+COMPUTED = "computed"
+"""The source of a value that was chosen by the server, or by the program that runs it."""
 
 
 async def get_configuration(call: Call) -> Json:

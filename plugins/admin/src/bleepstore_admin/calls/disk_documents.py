@@ -8,7 +8,7 @@ from bleepstore.terminal import printable
 
 
 def disk_document(disk: DiskStatus) -> Json:
-    """It has all members of a disk in ``bleepstore disks --json``."""
+    """A disk as JSON, with all members that ``bleepstore disks --json`` shows."""
     return {
         "path": printable(disk.path),
         "state": disk.state,

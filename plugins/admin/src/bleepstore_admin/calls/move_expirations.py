@@ -50,7 +50,10 @@ async def expirations(
 
 
 async def _current_record(call: Call, bucket: BucketRecord, key: str) -> ObjectRecord | None:
-    """As HeadObject does, this finds a file that another program has changed since the last scan."""
+    """The record of an object.
+
+    As HeadObject does, this finds a file that another program has changed since the last scan.
+    """
     metadata = call.services.metadata
     objects = cast("FolderObjects", call.services.objects)
     _, record = await metadata.object(bucket.name, key)

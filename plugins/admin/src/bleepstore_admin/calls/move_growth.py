@@ -38,13 +38,16 @@ class QuotaGrowth:
     objects: int = 0
     bytes: int = 0
     marker: int = 0
-    """Bytes of one of the delete markers in ``bytes``. The last one needs no room, as deletes always work."""
+    """Bytes of one of the delete markers in ``bytes``. The last one need not fit, as deletes always work."""
     temporary: int | None = None
     """Bytes of the largest object that counts twice between its copy and the deletion of its source."""
 
 
 class MoveGrowth:
-    """``existing``: ``skip``, ``keep`` (both) or ``replace``, for objects whose new key is taken."""
+    """Counts how a move or a copy changes the usage of quotas.
+
+    ``existing`` says what happens if a new key is taken: ``skip``, ``keep`` (both) or ``replace``.
+    """
 
     def __init__(
         self, x: Exchange, source: BucketRecord, target: BucketRecord, *, is_copy: bool, existing: str
@@ -66,7 +69,7 @@ class MoveGrowth:
         """Whether the caller may write one of the objects."""
 
     async def read_quotas(self) -> bool:
-        """Returns whether a quota can refuse an object."""
+        """Read the quotas, and return whether one can refuse an object."""
         for bucket in (self._source, self._target):
             self._versioning[bucket.id] = await self._metadata.bucket_document(bucket.id, VERSIONING)
         if self._is_rename and self._versioning[self._source.id] is None:

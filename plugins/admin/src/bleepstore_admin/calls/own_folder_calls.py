@@ -104,7 +104,7 @@ async def _with_patterns(named: Sequence[NamedFolder], only: str | None) -> list
 
 
 async def _add_folder(call: Call, folder: NamedFolder, folders: list[Json]) -> None:
-    """Add a folder in which the caller has rights, unless it is just a part of one that was added."""
+    """Add a folder in which the caller has permissions, unless it is just a part of one that was added."""
     bucket = await call.services.metadata.bucket(folder.bucket)
     if bucket is None or not (actions := await _actions(call, bucket, folder.prefix)):
         return
@@ -149,7 +149,7 @@ async def _actions_by_policies(call: Call, pattern: NamedFolder) -> list[str]:
 
 
 def _parents(prefix: str) -> list[str]:
-    """``""``, ``a/`` and ``a/b/`` for ``a/b/c`` and for ``a/b/``."""
+    """The folders that contain a prefix: ``""``, ``a/`` and ``a/b/`` for ``a/b/c`` and for ``a/b/``."""
     return ["", *(prefix[: at + 1] for at, character in enumerate(prefix) if character == "/")]
 
 

@@ -13,8 +13,10 @@ from bleepstore.metadata import Search
 from bleepstore.metadata.search import SearchOrder
 from bleepstore.objects.name_rules import MAX_KEY_BYTES
 
-LIMIT, MAX_LIMIT = 100, 1000
-"""Objects in a reply: by default, and at most."""
+LIMIT = 100
+"""The default number of objects in a reply."""
+MAX_LIMIT = 1000
+"""The maximum number of objects in a reply."""
 MAX_WORDS = 32
 ORDERS: dict[str, SearchOrder] = {"newest": "newest", "biggest": "biggest"}
 

@@ -75,7 +75,7 @@ async def set_account_quota(call: Call) -> Json:
 
 
 async def _set_quota(call: Call, of: str, **holder: Any) -> None:
-    """Raises AdminError InvalidArgument."""
+    """Check and store the quota in the body. Raises AdminError InvalidArgument."""
     for name, value in call.content.items():
         if value is not None and (type(value) is not int or not 0 <= value <= LARGEST):
             raise AdminError("InvalidArgument", f"{name} must be null or a whole number up to {LARGEST}.")

@@ -11,7 +11,7 @@ HEAD = ("DISK", "FREE SPACE", "USE", "STATE")
 
 
 def disk_table(disks: Iterable[Json]) -> Iterator[Shown]:
-    """Nothing for a server with one disk."""
+    """Yield the table of disks; nothing for a server with one disk."""
     if rows := [_cells(disk) for disk in disks]:
         yield ""
         yield table(HEAD, rows, right=(2,))

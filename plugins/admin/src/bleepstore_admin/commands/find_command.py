@@ -47,7 +47,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if no object is found, as that of ``grep``."""
+    """Print the matching objects. If there are none, the exit code is FOUND, as that of ``grep``."""
     if options.limit is not None and options.limit < 1:
         raise CommandFailed("--limit must be at least 1")
     options.bucket, options.prefix = options.bucket.with_key(options.prefix)
@@ -66,7 +66,7 @@ def run(options: Namespace) -> int:
 
 
 def _text(options: Namespace) -> Json:
-    """A server of an earlier release refuses the parameter ``words``, so it is sent only if needed."""
+    # A server of an earlier release refuses the parameter `words`, so it is sent only if needed.
     return {"text": options.text, "words": options.words or None}
 
 

@@ -39,7 +39,10 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """The exit code is FOUND if there is no object, or if an object or a name in a served folder stays."""
+    """Rename an object or a prefix.
+
+    The exit code is FOUND if there is no object, or if an object or a name in a served folder stays.
+    """
     bucket, old, new = _names(options)
     client = s3_client(options)
     renamer = Renamer(client, bucket, old, new, overwrite=options.overwrite, dry_run=options.dry_run)
@@ -80,7 +83,10 @@ def _accepts(expirations: list[str], options: Namespace) -> bool:
 
 
 async def _require_bleepstore(client: Client) -> None:
-    """Raises ClientError for another S3 server, which could take a rename for an empty upload."""
+    """Check that the server is BleepStore.
+
+    Raises ClientError for another S3 server, which could take a rename for an empty upload.
+    """
     try:
         await client.admin("GET", "server")
     except ClientError as error:

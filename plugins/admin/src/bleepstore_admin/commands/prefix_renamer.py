@@ -52,10 +52,10 @@ class Renamer:
         self._emptied: set[str] = set()
         """The outermost folders that have lost files."""
         self.refusal = ""
-        """The error of all objects, if a quota has no room for all of them."""
+        """The error of all objects, if they do not all fit into a quota."""
 
     async def check(self) -> list[str]:
-        """Set ``refusal``, or return warnings about rights. Raises ClientError."""
+        """Set ``refusal``, or return warnings about permissions. Raises ClientError."""
         if not self.is_prefix:
             return []
         client = self._client
@@ -76,7 +76,10 @@ class Renamer:
         return files.expirations
 
     async def remove_empty_folders(self) -> list[str]:
-        """Call it after the last page. Returns sentences about the names that stay in a served folder."""
+        """Remove the folders that the renames have emptied.
+
+        Call it after the last page. Returns sentences about the names that stay in a served folder.
+        """
         client = self._client
         bucket = self._bucket
         sentences = [
@@ -138,7 +141,7 @@ class Renamer:
         return [entry for entry in page.objects if entry.key == key]
 
     async def _rename(self, source: str, destination: str) -> str | None:
-        """Returns the reason if the object is not renamed. Raises ClientError if no other can be renamed."""
+        """Rename an object, or return the reason why not. Raises ClientError if no other can be renamed."""
         if self.refusal:
             return self.refusal
         if not destination:

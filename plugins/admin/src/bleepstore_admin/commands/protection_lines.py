@@ -15,7 +15,7 @@ OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
 
 
 def verdict_without_problems(status: Json) -> Shown:
-    """Only a protected store is called safe."""
+    """The summary line for a store without problems. Only a protected store is called safe."""
     if status.get("protected"):
         return styled(("The store is safe: no problem is known.", "bold green"))
     protection = status.get("protection")

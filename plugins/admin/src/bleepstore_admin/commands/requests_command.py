@@ -45,7 +45,10 @@ NO_DETAILS = "not recorded: no trace was running, or there were too many request
 
 
 def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
-    """``follows``: whether the command follows new requests without ``--follow``, and after a restart."""
+    """Add the options.
+
+    With ``follows``, the command follows new requests without ``--follow``, and after a restart.
+    """
     help_ = f"{'begin with the last' if follows else 'show'} N requests (default: {LAST})"
     parser.add_argument("--last", "-n", type=int, default=LAST, metavar="N", help=help_)
     help_ = SUPPRESS if follows else "show new requests until Ctrl-C"
@@ -131,7 +134,8 @@ def _print(requests: Sequence[Json], options: Namespace) -> None:
 
 def _line(request: Json) -> Shown:
     moved = f"{format_bytes(request['in'])} in, {format_bytes(request['out'])} out"
-    rule, cause = request["rule"], request.get("cause", "")  # older servers send no cause and no session
+    rule = request["rule"]
+    cause = request.get("cause", "")  # older servers send no cause and no session
     if cause and (rule in cause or "Check your key and signing method" in rule):
         rule = ""
     reasons = (request["error"], rule, cause, "" if request["whole"] else "aborted")

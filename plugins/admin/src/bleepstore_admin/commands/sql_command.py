@@ -133,7 +133,7 @@ async def _start(client: Client, bucket: str, key: str, length: int) -> tuple[by
 
 
 async def _print_records(result: AsyncIterable[bytes]) -> None:
-    """Programs get the exact bytes. On a terminal, control characters are escaped."""
+    """Print the result. Programs get the exact bytes. On a terminal, control characters are escaped."""
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     rest = ""
     async for piece in result:

@@ -142,7 +142,7 @@ def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
 
 
 def _third_copy(status: Json) -> Iterator[Shown]:
-    """From five nodes on, the log survives the failure of two. The files should too."""
+    """Advise a third copy of files from five nodes on, because the log then survives two failed nodes."""
     copies = (status.get("protection") or {}).get("copies")  # a gateway has none
     if copies is not None and copies < 3 and len(status["nodes"]) >= 5:
         yield ""

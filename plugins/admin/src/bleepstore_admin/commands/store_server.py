@@ -23,7 +23,7 @@ HANDSHAKE_TIMEOUT = 5.0
 
 
 def aim_at_store(options: Namespace) -> Path | None:
-    """If the options name a store and no endpoint, change them so that they name its server.
+    """Point the options at the server of the store that they name, unless they have an endpoint.
 
     Returns the folder of the store if no server uses it. Another server can have its address then. Raises
     CommandFailed, OSError.
@@ -62,7 +62,7 @@ def aim_at_store(options: Namespace) -> Path | None:
 
 
 def check_scheme(server: BlockingClient, error: CommandFailed) -> None:
-    """Raise CommandFailed if a request has failed because the server expects HTTPS."""
+    """Check whether a request has failed because the server expects HTTPS. Raises CommandFailed if so."""
     cause = error.__cause__ and error.__cause__.__cause__
     if not server.endpoint.startswith("http://") or isinstance(cause, ConnectionRefusedError | TimeoutError):
         return

@@ -21,7 +21,8 @@ from bleepstore_admin.request_log.reply_batches import Entry
 
 FAILING_SOURCES = "failing metrics"
 """The area of shared memory with the reason for each plugin whose metrics were omitted from the last page."""
-SLOTS, SLOT_BYTES = 1024, 128 * 1024
+SLOTS = 1024
+SLOT_BYTES = 128 * 1024
 """A slot has space for 500 rows. A server without plugins has about 100 operations."""
 BOUNDS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0)
 """Upper bounds of the histogram of durations, in seconds. One more bucket counts longer requests."""

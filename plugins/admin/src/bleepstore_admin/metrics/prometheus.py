@@ -122,7 +122,7 @@ async def _buckets(services: Services) -> Sequence[tuple[BucketRecord, Usage]]:
 
 
 async def _of_each_account(services: Services, known: Sequence[BucketRecord]) -> list[BucketRecord]:
-    """``known``, and the first buckets of each configured account, by name."""
+    """The ``known`` buckets and the first buckets of each configured account, sorted by name."""
     found = (services.accounts.credentials(user.access_key) for user in services.settings.auth.users)
     buckets = {bucket.name: bucket for bucket in known}
     for owner in {services.accounts.first.id, *(pair[0].id for pair in found if pair is not None)}:
@@ -176,7 +176,7 @@ def _usage(buckets: Sequence[tuple[BucketRecord, Usage]]) -> Iterator[MetricFami
 
 
 async def _snapshots(services: Services, buckets: Sequence[BucketRecord]) -> Sequence[MetricFamily]:
-    """Only buckets with snapshots have samples."""
+    """The metrics of snapshots. Only buckets with snapshots have samples."""
     try:
         totals = await snapshots_by_bucket(services.metadata, buckets)
     except (MetadataBusy, MetadataUnavailable):
@@ -221,7 +221,10 @@ def _filtered_requests(filtered: filter_counts.Counts) -> Iterator[MetricFamily]
 
 
 def disk_families(disks: Sequence[DiskStatus]) -> Iterator[MetricFamily]:
-    """A value that is unknown has no sample: a size of 0 would look like a full disk."""
+    """Yield the metrics of the disks.
+
+    A value that is unknown has no sample: a size of 0 would look like a full disk.
+    """
     measured = [disk for disk in disks if disk.size]
     yield _disk_gauge(
         "size_bytes", "Size of the file system of a disk.", [(disk, disk.size) for disk in measured]

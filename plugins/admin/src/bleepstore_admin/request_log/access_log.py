@@ -29,7 +29,7 @@ class AccessLog:
     """Logs batches of replies."""
 
     def __init__(self, *, errors_only: bool, as_json: bool, write: Callable[[str], None] = _log) -> None:
-        """``write`` is called with lines, without the last line feed."""
+        """Log through ``write``, which gets lines without the last line feed."""
         self._write = write
         self._errors_only = errors_only
         self._text = _json_text if as_json else _text

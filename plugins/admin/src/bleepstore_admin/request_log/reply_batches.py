@@ -37,8 +37,11 @@ class ReplyBatches:
     def __init__(
         self, *receivers: Callable[[Sequence[Entry]], None], count_probes: Callable[[int], None] | None = None
     ) -> None:
-        """``count_probes`` gets the number of replies with status 404 to the console in a batch. With such
-        requests, the console finds out which settings and names exist."""
+        """Collect replies for the receivers.
+
+        ``count_probes`` gets the number of replies with status 404 to the console in a batch. With such
+        requests, the console finds out which settings and names exist.
+        """
         self._receivers = receivers
         self._count_probes = count_probes
         self._probes = 0

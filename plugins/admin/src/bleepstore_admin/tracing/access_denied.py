@@ -1,4 +1,4 @@
-"""The cause of AccessDenied: a missing right, or one of the refusals that no policy decides."""
+"""The cause of AccessDenied: a missing permission, or one of the refusals that no policy decides."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _BY_REASON = {
 
 
 def denial_cause(x: Exchange) -> Cause:
-    """It is empty if ``x.refusal`` says all that is known."""
+    """The cause of an AccessDenied. It is empty if ``x.refusal`` says all that is known."""
     evidence = evidence_of(x)
     reason = getattr(x, "refusal", "")
     if (
@@ -85,7 +85,7 @@ def batch_delete_cause(x: Exchange) -> Cause:
 
 
 def _other_cause(x: Exchange, reason: str, elements: Mapping[str, str]) -> str:
-    """``elements`` are the elements of the error document."""
+    """The cause of a refusal that no policy decided. ``elements`` are those of the error document."""
     if names := elements.get("HeadersNotSigned"):
         return (
             f"The signature does not cover these headers: {listed(names.split(', '))}. "

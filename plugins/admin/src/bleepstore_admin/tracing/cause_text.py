@@ -14,8 +14,10 @@ from bleepstore.terminal import printable
 from bleepstore_admin.request_log.link_secrets import redacted
 from bleepstore_admin.tracing.details import shortened
 
-MAX_CAUSE, MAX_QUOTE = 1000, 200
-"""Characters of a cause, and of a client's text in it."""
+MAX_CAUSE = 1000
+"""Maximum characters of a cause."""
+MAX_QUOTE = 200
+"""Maximum characters of a client's text in a cause."""
 MAX_LISTED = 5
 
 

@@ -17,10 +17,16 @@ from bleepstore.exchange import Exchange, Reply
 
 from bleepstore_admin.request_log.link_secrets import redacted
 
-MAX_NAMES, MAX_NAME, MAX_VALUE = 60, 64, 1024
-"""Limits for the query and for each set of headers: the number of names, and characters."""
-MAX_VALUES_BYTES, MAX_KEYS_BYTES = 4096, 40_000
-"""After this many bytes of JSON, values are cut to MIN_VALUE characters, and keys are only counted."""
+MAX_NAMES = 60
+"""Maximum number of names in the query, and in each set of headers."""
+MAX_NAME = 64
+"""Maximum characters of a name."""
+MAX_VALUE = 1024
+"""Maximum characters of a value."""
+MAX_VALUES_BYTES = 4096
+"""After this many bytes of JSON, values are cut to MIN_VALUE characters."""
+MAX_KEYS_BYTES = 40_000
+"""After this many bytes of JSON, keys are only counted."""
 MIN_VALUE = 16
 _HEADER_NAMES = """
 accept accept-encoding accept-ranges allow amz-sdk-invocation-id amz-sdk-request cache-control connection

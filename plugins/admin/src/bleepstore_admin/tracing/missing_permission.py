@@ -1,4 +1,4 @@
-"""The cause of an AccessDenied by policies: the missing action, the nearest right, and the remedy."""
+"""The cause of an AccessDenied by policies: the missing action, the nearest permission, and the remedy."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutO
 
 
 def missing_permission(x: Exchange, refused: RefusedAccess, missing: str = "", start: str = "") -> Cause:
-    """Values of conditions count as metadata. ``missing`` names the object, if it does not exist.
+    """Explain which permission a refused request lacks. Values of conditions count as metadata.
 
-    ``start`` is a sentence that comes first.
+    ``missing`` names the object, if it does not exist. ``start`` is a sentence that comes first.
     """
     probes = Probes(x, refused)
     absent = ""
@@ -49,8 +49,8 @@ def missing_permission(x: Exchange, refused: RefusedAccess, missing: str = "", s
     first = _lack(probes, actions) + _reason(refused.rule)
     with_values, without_values = _condition(probes, actions[0], denial[1] if denial else None)
     remedy = _remedy(probes, refused.rule, actions, holders, has_condition=bool(with_values))
-    rights, change = nearest_permissions(probes)
-    nearest = f"{_caller(x.identity)} {'; it also '.join(rights)}." if rights else ""
+    phrases, change = nearest_permissions(probes)
+    nearest = f"{_caller(x.identity)} {'; it also '.join(phrases)}." if phrases else ""
     source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
     remedies = list(dict.fromkeys((change or remedy, source_remedy)))
     if x.services.objects.is_read_only and x.operation.permission.action in CHANGING_ACTIONS:
@@ -63,7 +63,7 @@ def missing_permission(x: Exchange, refused: RefusedAccess, missing: str = "", s
 
 
 def _refused_source(x: Exchange) -> tuple[str, str]:
-    """The right that a refused copy also lacks for its source, and the remedy."""
+    """The permission that a refused copy also lacks for its source, and the remedy."""
     if x.operation.source is None:
         return "", ""
     try:
@@ -91,7 +91,7 @@ def _reason(rule: str) -> str:
 def _for_missing_key(
     x: Exchange, probes: Probes, refused: RefusedAccess, missing: str
 ) -> tuple[Probes, RefusedAccess, str]:
-    """The right to list was refused. If the right to the key is also missing, report that instead."""
+    """Choose the refusal to report: that of the key if it is also refused, or else that of the listing."""
     permission = x.operation.source if x.operation.source and missing == "object" else x.operation.permission
     key = requested_prefix(probes.access)
     version = None if x.operation.source else x.query.get("versionId")

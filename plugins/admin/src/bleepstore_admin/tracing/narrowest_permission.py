@@ -30,7 +30,7 @@ def named_permission(probes: Probes, actions: list[str]) -> str:
 
 
 def narrowest_permission(probes: Probes, actions: list[str]) -> str:
-    """The right to propose. The words "in a policy" follow it."""
+    """The permission to propose. The words "in a policy" follow it."""
     access = probes.access
     resource = _exactly(*probes.needed_resource) or f"the requested resource {_NOT_SHOWN}"
     right = f"{plain(' and '.join(actions))} on {resource}"
@@ -43,7 +43,7 @@ def narrowest_permission(probes: Probes, actions: list[str]) -> str:
 
 
 def _listing_condition(access: Access) -> str:
-    """Empty if the request lists all keys of the bucket."""
+    """The condition that limits a permission to this listing; empty if it lists all keys of the bucket."""
     values = []
     prefix = requested_prefix(access)
     if prefix is not None:

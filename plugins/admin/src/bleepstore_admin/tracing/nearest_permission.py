@@ -1,6 +1,6 @@
-"""Finds the rights of a caller that are nearest to a refused access.
+"""Finds the permissions of a caller that are nearest to a refused access.
 
-The policies only supply candidates. A right is named only if the server's decision allows it.
+The policies only supply candidates. A permission is named only if the server's decision allows it.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def nearest_permissions(probes: Probes) -> tuple[list[str], str]:
         access.permission.action in LISTINGS or access.key is not None
     )
     if has_places and (place := _nearest_place(probes, access, _name(access))):
-        phrases.append(f"may {_right(access, place)}, and asked for {_request(access, place)}")
+        phrases.append(f"may {_permission_phrase(access, place)}, and asked for {_request(access, place)}")
         change = _small_change(probes, place)
     return [*phrases, here] if here else phrases or _any_permission(probes), change
 
@@ -125,7 +125,7 @@ def _any_permission(probes: Probes) -> list[str]:
         if permission.action != access.permission.action:
             plain = _plain(access, permission)
             if place := _nearest_place(probes, plain, _name(access)):
-                return [f"may {_right(plain, place)}"]
+                return [f"may {_permission_phrase(plain, place)}"]
     return []
 
 
@@ -167,7 +167,7 @@ def _common_length(first: str, second: str) -> int:
 
 
 def _places(statement: Statement, action: str, bucket: str) -> Iterator[_Place]:
-    """A pattern for buckets is taken for ``bucket``."""
+    """Yield the places that a statement names. A pattern for buckets is taken for ``bucket``."""
     prefixes = list(islice(listed_prefixes(statement), MAX_PATTERNS)) if action in LISTINGS else []
     for pattern in () if statement.resources.negated else statement.resources.patterns:
         name, slash, keys = pattern.text.removeprefix(ARN).partition("/")
@@ -201,7 +201,7 @@ def _moved(access: Access, place: _Place) -> Access | None:
     return moved
 
 
-def _right(access: Access, place: _Place) -> str:
+def _permission_phrase(access: Access, place: _Place) -> str:
     """The words after "may"."""
     action = access.permission.action
     bucket = f"the bucket {quoted(place.bucket)}"

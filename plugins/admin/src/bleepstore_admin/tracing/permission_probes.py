@@ -104,7 +104,7 @@ class Probes:
         return resource, ""
 
     def decision(self, access: Access) -> Decision | None:
-        """``None`` if it is unknown. It sets ``access.rule``."""
+        """Decide about an access, and set ``access.rule``. Returns ``None`` if the decision is unknown."""
         if self.remaining <= 0:
             return None
         self.remaining -= 1

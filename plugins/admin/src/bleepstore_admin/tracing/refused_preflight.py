@@ -19,7 +19,7 @@ class _Patterns(Protocol):
 
 
 class _Rule(Protocol):
-    """``ParsedCorsRule`` of the S3 API, which this package cannot import."""
+    """The shape of ``ParsedCorsRule`` of the S3 API, which this package cannot import."""
 
     origins: _Patterns
     methods: tuple[str, ...]
@@ -27,7 +27,10 @@ class _Rule(Protocol):
 
 
 def refused_preflight(x: Exchange) -> str:
-    """The evidence is the rules of the bucket, the requested headers, and their maximum number."""
+    """The cause of a refused CORS preflight.
+
+    The evidence is the rules of the bucket, the requested headers, and their maximum number.
+    """
     evidence = evidence_of(x)
     if x.method != "OPTIONS" or not isinstance(evidence, tuple):
         return ""
@@ -78,7 +81,10 @@ async def _is_missing(x: Exchange, bucket: str) -> bool:
 
 
 def _by_rules(rules: Sequence[_Rule], origin: str, method: str, names: Sequence[str]) -> str:
-    """The nearest rule has the origin, or else the method, or else most of the headers."""
+    """Explain why no rule matches.
+
+    The nearest rule has the origin, or else the method, or else most of the headers.
+    """
     numbered = list(enumerate(rules, 1))
     of_origin = [(number, rule) for number, rule in numbered if rule.origins.match(origin)]
     candidates = of_origin or numbered

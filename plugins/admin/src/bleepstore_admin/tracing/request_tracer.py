@@ -11,11 +11,15 @@ from bleepstore_admin.tracing.causes import cause_of
 from bleepstore_admin.tracing.details import headers_of, request_details
 from bleepstore_admin.tracing.wrong_signatures import NOTHING_FITS
 
-WATCHED, UNWATCHED = 500, 50
-"""Refusals that a worker explains per second while a client polls, and at other times. The first number is
-also the limit for the details of other requests."""
-GUESSED, MAX_GUESSED = 6, 20
-"""Wrong signatures that a worker examines per second, and at once after a pause."""
+WATCHED = 500
+"""Refusals that a worker explains per second while a client polls. It is also the limit for the details of
+other requests."""
+UNWATCHED = 50
+"""Refusals that a worker explains per second at other times."""
+GUESSED = 6
+"""Wrong signatures that a worker examines per second."""
+MAX_GUESSED = 20
+"""Wrong signatures that a worker examines at once after a pause."""
 IN_VAIN = 3
 """A search that finds nothing makes all guesses, and counts this many times. A flood, which is a second with
 MAX_GUESSED refusals, gets one such search."""

@@ -131,7 +131,10 @@ def _headers(x: Exchange, sent: Signed) -> Iterator[Guess]:
 
 
 def _headers_of_link_v2(x: Exchange, sent: Signed) -> Iterator[Guess]:
-    """The signature covers headers that the link does not name. The signed ones are in its query."""
+    """Guess which headers of a Version 2 link differ from the signed ones.
+
+    The signature covers headers that the link does not name. The signed ones are in its query.
+    """
     signed = {name.lower(): value.encode().decode("latin-1") for name, value in x.query.items()}
     names = [name for name, value in sent.headers.items() if value and value != signed.get(name)]
     if names := [name for name in names if name != "content-type"]:

@@ -145,7 +145,7 @@ def _check_v4(claim: Claim) -> Check:
 
 
 def _is_signature(key: bytes, text: str, variant: Signed) -> bool:
-    """``canonical.sign`` is not used, because wrong keys would fill its cache."""
+    # `canonical.sign` is not used, because wrong keys would fill its cache.
     digest = hmac.digest(key, text.encode(), "sha256")
     return hmac.compare_digest(digest.hex().encode(), variant.signature.encode())
 

@@ -1,4 +1,4 @@
-"""``bleepstore user add``: creates a user with rights and a key."""
+"""``bleepstore user add``: creates a user with permissions and a key."""
 
 from __future__ import annotations
 

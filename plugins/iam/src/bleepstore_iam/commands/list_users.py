@@ -1,4 +1,4 @@
-"""``bleepstore user list``: users with their rights and keys."""
+"""``bleepstore user list``: users with their permissions and keys."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Notes about the buckets and folders of ``--rights`` that are probably mistakes.
 
-They refuse nothing, because rights may be given before their bucket or folder is created.
+They refuse nothing, because permissions may be given before their bucket or folder is created.
 """
 
 from __future__ import annotations
@@ -23,7 +23,11 @@ _KEPT_OPTIONS = ("access_key", "secret_file", "secret_env", "generate_secret", "
 def note_places(
     server: BlockingClient, options: Namespace, command: Sequence[str], removal: Sequence[str] = ()
 ) -> None:
-    """``command``: the arguments of ``bleepstore user`` that give the rights. ``removal`` takes them back."""
+    """Print a note for each bucket or folder of ``--rights`` that is probably a mistake.
+
+    ``command`` has the arguments of ``bleepstore user`` that give the permissions, and ``removal`` those that
+    take them back.
+    """
     parts = (rights.partition(":") for rights in options.rights)
     places = list(dict.fromkeys(place for name, _, place in parts if name in RIGHTS and place))
     for bucket in dict.fromkeys(place.partition("/")[0] for place in places):
@@ -45,7 +49,7 @@ def note_places(
 
 
 def _note_folder(server: BlockingClient, place: str) -> str | None:
-    """Returns the place that was probably meant."""
+    """Print a note if a folder is missing, and return the place that was probably meant."""
     bucket, prefix = bucket_and_folder(place)
     missing = server.run(missing_folder(server.client, bucket, prefix))
     if missing is None:

@@ -69,7 +69,7 @@ def print_keys(keys: Keys, server: BlockingClient, *, as_json: bool) -> None:
 
 
 def _first_command(keys: Keys, server: BlockingClient) -> str | None:
-    """A command that these keys may run: ``aws s3 ls`` alone is refused for rights on a bucket or folder."""
+    """A command that these keys may run: ``aws s3 ls`` alone fails with only a bucket or a folder allowed."""
     secret_key = keys.secret_key or keys.chosen_secret
     if secret_key is None:
         return None

@@ -29,7 +29,7 @@ RIGHTS_HELP = (
 
 
 def add_rights_option(parser: Any, help_: str) -> None:
-    """``parser``: a parser or a group of its options."""
+    """Add ``--rights`` to a parser, or to a group of its options."""
     parser.add_argument("--rights", type=split_rights, default=[], help=help_)
 
 
@@ -47,7 +47,7 @@ def split_rights(value: str) -> list[str]:
 
 
 def _without_scheme(rights: str) -> str:
-    """``read-only:s3://lake`` is ``read-only:lake``."""
+    """Turn ``read-only:s3://lake`` into ``read-only:lake``."""
     name, colon, place = rights.partition(":")
     return name + colon + place.removeprefix(SCHEME)
 

@@ -42,7 +42,7 @@ class MinioAdminApi(SignedApi):
         self._derivation = KeyDerivation()
 
     def operation(self, x: Exchange) -> Operation:
-        """Raises MinioError for a call that this server does not have."""
+        """The operation of a request. Raises MinioError for a call that this server does not have."""
         call = self._calls.get((x.method, x.raw_path))
         if call is None:
             raise _not_implemented(x.raw_path)

@@ -1,6 +1,6 @@
 """A row in the table of calls, and the request as its handler gets it.
 
-A handler has no rights of its own. It acts through ``iam``, which decides for the caller::
+A handler has no permissions of its own. It acts through ``iam``, which decides for the caller::
 
     async def remove_group(request: Request, iam: Iam) -> None:
         with translated(NoSuchEntity="XMinioAdminNoSuchGroup"):
@@ -63,7 +63,7 @@ class Request:
         return json_object(self._key.decrypt(body))
 
     async def encrypt(self, reply: bytes) -> bytes:
-        """Uses the key of the request if there is one. So it cannot fail after a change was written."""
+        """Encrypt a reply with the request's key, if any, so that this cannot fail after a written change."""
         key = self._key or await self._derivation.new_key(await secret_key(self.x), self._user)
         return key.encrypt(reply)
 

@@ -27,8 +27,14 @@ from bleepstore_minio_compat.admin.minio_errors import MinioError
 
 ARGON2_AES, ARGON2_CHACHA, PBKDF2_AES = range(3)
 """The algorithms. Clients in FIPS mode use the last one."""
-SALT, NONCE, TAG, PIECE = 32, 8, 16, 16 * 1024
-"""Lengths in bytes."""
+SALT = 32
+"""Bytes of the salt."""
+NONCE = 8
+"""Bytes of the nonce in the header."""
+TAG = 16
+"""Bytes of the authentication tag of a piece."""
+PIECE = 16 * 1024
+"""Bytes of plain data in a full piece."""
 HEADER = SALT + 1 + NONCE
 MAX_WAITING = 32
 """If this many requests of a process wait for a key, only users without one of them can add another."""
@@ -50,7 +56,7 @@ class BodyKey:
         return self.salt + bytes([self.algorithm]) + nonce + b"".join(cipher.encrypt(*p) for p in pieces)
 
     def decrypt(self, body: bytes) -> bytes:
-        """Raises MinioError if the body has another key, or was changed or cut."""
+        """Decrypt a whole body. Raises MinioError if the body has another key, or was changed or cut."""
         pieces = self._pieces(body[SALT + 1 : HEADER], body[HEADER:], PIECE + TAG)
         cipher = self._cipher()
         try:

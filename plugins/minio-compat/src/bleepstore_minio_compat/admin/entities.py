@@ -20,14 +20,14 @@ _STATUSES = {"enabled": True, "on": True, "disabled": False, "off": False}
 
 
 def check_name(name: str, kind: str, code: str) -> None:
-    """Raises MinioError ``code`` unless a new user or group can have this name."""
+    """Check that a new user or group can have this name. Raises MinioError ``code``."""
     if not _NAME.fullmatch(name):
         text = f"The {kind} name {name[:128]!r} must have 1 to 128 letters, digits or characters of _+=.@-."
         raise MinioError(code, text)
 
 
 def check_case(name: str, stored: str, kind: str) -> None:
-    """Raises MinioError if a new name differs only in case from an existing one."""
+    """Refuse with MinioError if a new name differs only in case from an existing one."""
     if name != stored:
         text = (
             f"The {kind} {stored} exists, and names that differ only in case are the same. Use another name."
@@ -36,7 +36,7 @@ def check_case(name: str, stored: str, kind: str) -> None:
 
 
 def is_enabled(status: str) -> bool:
-    """Raises MinioError for an unknown status."""
+    """Whether a status means enabled. Raises MinioError for an unknown status."""
     if status not in _STATUSES:
         raise MinioError("XMinioAdminInvalidArgument", "The status must be enabled or disabled.")
     return _STATUSES[status]
@@ -65,7 +65,7 @@ async def keys_of(iam: Iam, user: str) -> dict[str, Json]:
 
 
 async def with_own_permissions(request: Request, iam: Iam) -> Iam:
-    """A user of MinIO may manage its own keys unless a policy denies it. Other users get no such right."""
+    """Let a user of MinIO manage its own keys, unless a policy denies it. Other users gain nothing."""
     user = request.x.identity.user
     own = iam.with_own_keys()
     if user is not None:

@@ -37,7 +37,7 @@ async def server_info(request: Request, iam: Iam) -> Json:
 
 
 def _server(node: Json, name: str, server: Json, network: Json) -> Json:
-    """Version and uptime are known only for the node that answers."""
+    """Describe a node. Version and uptime are known only for the node that answers."""
     own = {"version": f"BleepStore {server['version']}", "uptime": server["uptime_seconds"]}
     return {
         "state": network[name],
@@ -51,7 +51,7 @@ def _server(node: Json, name: str, server: Json, network: Json) -> Json:
 
 
 def _drives(node: Json, name: str) -> list[Json]:
-    """A drained disk has no objects and gets none, so it is left out."""
+    """Describe the disks of a node. A drained disk has no objects and gets none, so it is left out."""
     if "disks" not in node:
         return [
             _drive(name, node["disk_bytes"] or 0, node["disk_free_bytes"] or 0, is_online=node["answers"])

@@ -81,7 +81,7 @@ async def delete_service_account(request: Request, iam: Iam) -> None:
 
 
 async def _authorize_for_any_user(iam: Iam) -> None:
-    """The user is in the encrypted body. Before it is read, the caller must be able to add keys at all."""
+    """Check that the caller may add keys at all, before the encrypted body with the user is read."""
     with ignored("AccessDenied"):
         await iam.authorize("AddAccessKey", UserName=ROOT_HOLDER)
         return
@@ -89,7 +89,10 @@ async def _authorize_for_any_user(iam: Iam) -> None:
 
 
 async def _create_root_holder(iam: Iam) -> None:
-    """An existing user gets no policy: a caller with fewer rights could have created it and have its keys."""
+    """Create the user that holds the service accounts of the root user.
+
+    An existing user gets no policy: a caller with fewer permissions could have created it and have its keys.
+    """
     is_new = False
     with ignored("AccessDenied", "EntityAlreadyExists"):
         await iam.call("CreateUser", UserName=ROOT_HOLDER)
@@ -99,7 +102,10 @@ async def _create_root_holder(iam: Iam) -> None:
 
 
 async def _add_again(iam: Iam, parameters: dict[str, str]) -> Json:
-    """Raises MinioError unless the same user has the key, with the same secret key."""
+    """Update a key that is added again.
+
+    Raises MinioError unless the same user has the key, with the same secret key.
+    """
     if "SecretAccessKey" in parameters:
         with ignored("AccessDenied", "NoSuchEntity"):
             if not (await iam.call("ChangeAccessKey", **parameters))["SecretChanged"]:
@@ -143,7 +149,7 @@ async def service_account_info(request: Request, iam: Iam) -> Json:
 
 
 async def list_service_accounts(request: Request, iam: Iam) -> Json:
-    """A user that does not exist has none, as in MinIO."""
+    """List the service accounts of a user. A user that does not exist has none, as in MinIO."""
     holder = holder_of(request, request.x.query.get("user", ""))
     return {"accounts": await _accounts(request, await with_own_permissions(request, iam), holder)}
 
@@ -166,7 +172,10 @@ async def list_access_keys(request: Request, iam: Iam) -> Json:
 
 
 async def _all_users(iam: Iam) -> list[str]:
-    """``mc`` asks for all users first. Only after this exact message does it ask for the caller's keys."""
+    """The names of all users.
+
+    ``mc`` asks for all users first. Only after this exact message does it ask for the caller's keys.
+    """
     with ignored("AccessDenied"):
         return [user["UserName"] for user in await iam.items("ListUsers", "Users")]
     error = MinioError("AccessDenied", "Access Denied.")
@@ -175,7 +184,7 @@ async def _all_users(iam: Iam) -> list[str]:
 
 
 async def _accounts(request: Request, iam: Iam, holder: str) -> list[Json] | None:
-    """``None`` if the user does not exist."""
+    """The service accounts of a user; ``None`` if the user does not exist."""
     with ignored("NoSuchEntity"):
         keys = (await keys_of(iam, holder)).values()
         return [_describe(request, key) for key in keys if key["AccessKeyId"] != key["UserName"]]

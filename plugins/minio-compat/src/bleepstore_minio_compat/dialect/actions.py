@@ -71,14 +71,14 @@ _INSTEAD_OF_TAGGING = {
 
 
 def required_actions(operation: str, needed: list[str], related: list[str]) -> tuple[list[str], list[str]]:
-    """See :meth:`bleepstore.dialects.Dialect.required_actions`."""
+    """The actions that MinIO requires. See :meth:`bleepstore.dialects.Dialect.required_actions`."""
     action = needed[0]
     if operation in _WITH_TAGS and action in _INSTEAD_OF_TAGGING:
         action = _INSTEAD_OF_TAGGING[action]
         needed = [action]
         related = []
     if action == "s3:PutObject":
-        return [action], []  # tags and ACL headers need no right
+        return [action], []  # tags and ACL headers need no permission
     if action == "s3:GetObjectVersion":
         # An allow or a deny of this action also covers s3:GetObject. An allow of s3:GetObject must not give
         # this action in return, because MinIO requires it for the attributes of a version.

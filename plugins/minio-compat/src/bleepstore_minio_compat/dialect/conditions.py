@@ -38,12 +38,14 @@ _INTEGER = re.compile(r"[+-]?[0-9]{1,18}")
 _DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)")
 _FORWARDED_FOR = re.compile(r'for="?([^";, ]+)', re.IGNORECASE)
 _WITH_PORT = re.compile(r"\[(.*)\](?::\d+)?|([^:]*):\d+")
-_MAX_TAGS, _MAX_HOPS = 11, 256
-"""How many tags, and how many characters of a forwarding header, are read."""
+_MAX_TAGS = 11
+"""How many tags are read."""
+_MAX_HOPS = 256
+"""How many characters of a forwarding header are read."""
 
 
 def condition_holds(condition: PolicyCondition, value: ConditionValue, access: Access) -> bool:
-    """See :meth:`bleepstore.dialects.Dialect.condition_holds`."""
+    """Whether a condition holds at MinIO. See :meth:`bleepstore.dialects.Dialect.condition_holds`."""
     name, _, tag = condition.key.partition("/")
     read = _KEYS.get(name)
     is_unknown = condition.operator.startswith("Arn") or (
@@ -107,7 +109,7 @@ def _holds(condition: PolicyCondition, value: ConditionValue) -> bool:
 
 
 def _of_copy_source(condition: PolicyCondition, access: Access) -> list[bool]:
-    """MinIO compares the header as it was sent: ``/BUCKET/KEY`` does not match ``BUCKET/*``."""
+    # MinIO compares the header as it was sent: `/BUCKET/KEY` does not match `BUCKET/*`.
     header = access.exchange.headers.get("x-amz-copy-source", "")
     bucket, _, key = unquote(header.partition("?")[0]).removeprefix("/").partition("/")
     if not condition.operator.startswith("String"):
@@ -129,7 +131,7 @@ def _with_true_value(at_minio: ConditionValue, value: ConditionValue) -> _Readin
 
 
 def _as_text(access: Access, value: ConditionValue, _: str) -> _Readings:
-    """The value of a header is UTF-8, and empty if the header is missing."""
+    # The value of a header is UTF-8, and empty if the header is missing.
     text = value if isinstance(value, str) else ""
     return (text if text.isascii() else text.encode("latin-1", "replace").decode(errors="replace"),)
 
@@ -149,7 +151,7 @@ def _principal_type(access: Access, value: ConditionValue, _: str) -> _Readings:
 
 
 def _source_ip(access: Access, value: ConditionValue, _: str) -> _Readings:
-    """MinIO believes every forwarding header. Behind a proxy, a policy must not see only the proxy."""
+    # MinIO believes every forwarding header. Behind a proxy, a policy must not see only the proxy.
     headers = access.exchange.headers
     address = (headers.get("x-forwarded-for") or headers.get("x-real-ip", ""))[:_MAX_HOPS].partition(",")[0]
     if not address and (forwarded := _FORWARDED_FOR.search(headers.get("forwarded", "")[:_MAX_HOPS])):
@@ -160,7 +162,7 @@ def _source_ip(access: Access, value: ConditionValue, _: str) -> _Readings:
 
 
 def _header(name: str) -> _Read:
-    """MinIO reads the header for all actions, but reads no field of a form."""
+    # MinIO reads the header for all actions, but reads no field of a form.
 
     def read(access: Access, value: ConditionValue, _: str) -> _Readings:
         x = access.exchange
@@ -179,7 +181,7 @@ def _listed(of_buckets: str | None) -> _Read:
 
 
 def _signature_age(access: Access, value: ConditionValue, _: str) -> _Readings:
-    """MinIO knows it only for Version 4, and not before it authorizes an upload."""
+    # MinIO knows it only for Version 4, and not before it authorizes an upload.
     x = access.exchange
     is_known = "X-Amz-Date" in x.query and x.operation.name not in ("PutObject", "UploadPart")
     return _with_true_value(value if is_known else None, value)
@@ -194,7 +196,7 @@ def _remaining_days(access: Access, value: ConditionValue, _: str) -> _Readings:
 
 
 def _version_id(access: Access, value: ConditionValue, _: str) -> _Readings:
-    """A copy has the version of its source. MinIO does not read the versions of DeleteObjects."""
+    # A copy has the version of its source. MinIO does not read the versions of DeleteObjects.
     x = access.exchange
     version = x.query.get("versionId", "")
     if x.operation.name in _COPIES:
@@ -214,7 +216,7 @@ def _stored_tags(access: Access) -> dict[str, str]:
 
 
 def _tags(access: Access) -> dict[str, str]:
-    """MinIO has one set of tags for all three keys."""
+    # MinIO has one set of tags for all three keys.
     x = access.exchange
     if x.operation.name == "PutObjectTagging" and access.facts is not None:
         return {key.removeprefix(_REQUEST_TAG): tag or "" for key, tag in access.facts.items()}

@@ -6,12 +6,12 @@ from bleepstore.errors import invalid_argument
 
 
 def stored_key(spelled: str) -> str:
-    """All leading slashes are dropped. The rest of the key is not changed."""
+    """Drop all leading slashes. The rest of the key is not changed."""
     return spelled.lstrip("/")
 
 
 def check_new_key(key: str) -> None:
-    """MinIO stores a key as a path, and refuses keys that are not the shortest form of their path."""
+    """Refuse a key that is not the shortest form of its path, as MinIO does, which stores keys as paths."""
     if "//" in key or any(name.strip() in (".", "..") for name in key.split("/")):
         message = "As at MinIO, a new key must not contain '//', or '.' or '..' between its slashes."
         raise invalid_argument(message, "key", key)

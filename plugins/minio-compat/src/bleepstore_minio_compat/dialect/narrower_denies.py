@@ -33,7 +33,10 @@ class NarrowerDeny(NamedTuple):
 
 
 def narrower_denies(policy: Any) -> Iterator[NarrowerDeny]:
-    """``policy``: the JSON value of a policy of a bucket or a user. Malformed parts are skipped."""
+    """Yield the denies that cover less here than at MinIO.
+
+    ``policy`` is the JSON value of a policy of a bucket or a user. Malformed parts are skipped.
+    """
     statements = policy.get("Statement") if isinstance(policy, dict) else None
     for number, statement in enumerate(statements if isinstance(statements, list) else [statements], 1):
         if not isinstance(statement, dict):
@@ -64,7 +67,10 @@ def _further_actions(actions: list[str]) -> list[str]:
 
 
 def _further_resources(resources: list[str], statement: Mapping[str, Any]) -> list[str]:
-    """At MinIO, ``BUCKET/*`` includes the bucket, and ``BUCKET/KEY`` includes ``BUCKET/KEY/``."""
+    """The resources that MinIO includes in these.
+
+    At MinIO, ``BUCKET/*`` includes the bucket, and ``BUCKET/KEY`` includes ``BUCKET/KEY/``.
+    """
     actions = [action.lower() for action in _texts(statement.get("Action"))]
     has_bucket_action = not actions or bool(matching_names(actions, _OF_BUCKETS))
     has_bucket_action |= any("bucket" in action or action.endswith("configuration") for action in actions)

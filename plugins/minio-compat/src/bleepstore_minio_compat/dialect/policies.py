@@ -45,7 +45,7 @@ _ANYONE = re.compile(r"[*?]*")
 
 
 def policy_statements(policy: dict[str, Any], *, of_bucket: bool) -> list[list[Statement]]:
-    """See :meth:`bleepstore.dialects.Dialect.policy_statements`."""
+    """Translate MinIO's statements for IAM. See :meth:`bleepstore.dialects.Dialect.policy_statements`."""
     if is_nested_too_deeply(policy):
         raise malformed("The policy has too many levels of lists and objects")
     root = elements_of(policy, ("Version", "Id", "Statement"), "A policy")
@@ -118,7 +118,10 @@ def _of_user(elements: Statement) -> Iterator[Statement]:
 
 
 def _allowed_with(of_admin: list[str]) -> list[str]:
-    """``call_permissions.py`` gives the rights of IAM for single actions. Other patterns give nothing."""
+    """The actions that an allow of these admin actions gives.
+
+    ``call_permissions.py`` gives the permissions of IAM for single actions. Other patterns give nothing.
+    """
     if "admin:*" in of_admin:
         return ["admin:*", *ALL]
     named = [action for action in of_admin if action.removeprefix("admin:").isalnum()]
@@ -126,13 +129,13 @@ def _allowed_with(of_admin: list[str]) -> list[str]:
 
 
 def _denied_with(of_admin: list[str]) -> list[str]:
-    """These actions, and all others that could do the same."""
+    """The actions that a deny of these covers: they, and all others that could do the same."""
     actions = [action.lower() for action in with_governed(of_admin, _ALSO_DECIDES)]
     return [*actions, *equivalents(actions, allow=False)]
 
 
 def _with_literal_variables(elements: Statement, variables: re.Pattern[str]) -> Statement:
-    """MinIO leaves a variable without a value in the text."""
+    """Escape these variables, because MinIO leaves a variable without a value in the text."""
     return dict(json.loads(variables.sub(r"${$}\1", json.dumps(elements))))
 
 

@@ -13,7 +13,7 @@ from bleepstore_minio_compat.dialect import conditions, key_spelling
 
 @cache
 def _actions() -> Any:
-    """Only policies need this module. An import statement would slow each of their requests."""
+    # Only policies need this module. An import statement would slow each of their requests.
     from bleepstore_minio_compat.dialect import actions
 
     return actions

@@ -21,7 +21,7 @@ from bleepstore_minio_compat.dialect.root_holder import ROOT_HOLDER
 
 S3 = "arn:aws:s3:::"
 ROOT_KEYS = f"arn:aws:iam::*:user/{ROOT_HOLDER}"
-"""A key of this user has all rights, so only ``admin:*`` may manage it."""
+"""A key of this user has all permissions, so only ``admin:*`` may manage it."""
 ELEMENTS = ("Sid", "Effect", "Action", "NotAction", "Resource", "NotResource", "Condition", "Principal")
 _EMPTY: tuple[Any, ...] = (None, "", [], {})
 ALSO_GOVERNS = {
@@ -132,7 +132,7 @@ def _actions(elements: Mapping[str, Any], name: str) -> list[str]:
 
 
 def with_governed(actions: list[str], table: Mapping[str, tuple[str, ...]] = ALSO_GOVERNS) -> list[str]:
-    """These actions or patterns, and then the further actions that the table has for them."""
+    """Return these actions or patterns, and then the further actions that the table has for them."""
     names = frozenset(name.lower() for action, others in table.items() for name in (action, *others))
     named = matching_names(map(str.lower, actions), names)
     governed = [

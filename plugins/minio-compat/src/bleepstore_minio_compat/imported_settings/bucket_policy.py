@@ -18,7 +18,10 @@ NOT_SET = "set server.dialect: minio and import again, or write a policy for AWS
 
 
 def translate_policy(document: bytes, *, has_dialect: bool) -> Translation:
-    """If the dialect is off, denies are extended to what they cover at MinIO, or the policy is not set."""
+    """Translate a bucket policy of MinIO.
+
+    If the dialect is off, denies are extended to what they cover at MinIO, or the policy is not set.
+    """
     try:
         root = elements_of(read_policy(document), ("Version", "Id", "Statement"), "A policy")
         listed = root.get("Statement", [])
@@ -44,7 +47,10 @@ def translate_policy(document: bytes, *, has_dialect: bool) -> Translation:
 
 
 def _keep_anonymous(statements: list[dict[str, Any]]) -> Iterator[str]:
-    """MinIO applies a bucket policy only to anonymous requests. Here, a named user would get new rights."""
+    """Empty the statements that are not about anonymous clients, and yield a note for each.
+
+    MinIO applies a bucket policy only to anonymous requests. Here, a named user would get new permissions.
+    """
     for number, statement in enumerate(statements, 1):
         principal = statement.get("Principal")
         patterns = principal.get("AWS") if isinstance(principal, dict) else principal
@@ -60,7 +66,7 @@ def _keep_anonymous(statements: list[dict[str, Any]]) -> Iterator[str]:
 
 
 def _is_anonymous(pattern: str, *, is_deny: bool) -> bool:
-    """MinIO compares the pattern with an empty name, which its ``?`` also matches."""
+    # MinIO compares the pattern with an empty name, which its `?` also matches.
     rest = pattern.lstrip("*")
     return rest[:1] in ("", "?") if is_deny else bool(pattern) and not rest
 

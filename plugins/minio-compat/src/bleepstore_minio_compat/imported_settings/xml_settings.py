@@ -33,7 +33,10 @@ def lifecycle(root: Element) -> Iterator[str]:
 
 
 def _complete_filter(rule: Element) -> None:
-    """At MinIO, a rule can have no filter, or both a filter and a prefix. A tag can have no value."""
+    """Give a lifecycle rule the filter that S3 requires.
+
+    At MinIO, a rule can have no filter, or both a filter and a prefix. A tag can have no value.
+    """
     for tag in rule.iterfind("Filter//Tag"):
         if tag.find("Value") is None:
             SubElement(tag, "Value")
@@ -50,7 +53,7 @@ def _complete_filter(rule: Element) -> None:
 
 
 def _remove_actions(rule: Element) -> Iterator[str]:
-    """A rule deletes less without these actions."""
+    """Remove the actions that are not supported, and yield notes. The rule then deletes less."""
     for transition in _take(rule, "Transition") + _take(rule, "NoncurrentVersionTransition"):
         tier = transition.findtext("StorageClass", "")[:80]
         yield f"{transition.tag} to {tier} is left out, because this server has no remote tiers"

@@ -28,7 +28,7 @@ HEADERS = {"content-type": "text/event-stream", "cache-control": "no-cache", "x-
 
 
 async def listen(x: Exchange) -> Reply:
-    """Raises S3Error."""
+    """Stream the requested events. Raises S3Error."""
     query = ListenQuery.read(x.raw_query)
     watch = await watch_bucket(x, prefix=query.prefix, wants=query.wants)
     return Reply(headers=dict(HEADERS), body=_EventLines(watch, query.ping), endless=True)
@@ -46,7 +46,10 @@ class _EventLines:
             yield piece
 
     async def _next_piece(self) -> bytes | None:
-        """The events and lines of a piece are freed before it waits for the client."""
+        """Read the next events as lines.
+
+        The events and lines of a piece are freed before it waits for the client.
+        """
         if (events := await self._watch.read(self._interval)) is None:
             return None
         lines = [_line(self._watch.bucket, event) async for event in in_turns(events)]

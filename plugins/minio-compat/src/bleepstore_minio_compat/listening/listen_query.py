@@ -70,7 +70,10 @@ class ListenQuery:
 
     @classmethod
     def read(cls, raw_query: str) -> ListenQuery:
-        """Raises S3Error InvalidArgument, and NotImplemented if the listener could never get an event."""
+        """Parse and check the query.
+
+        Raises S3Error InvalidArgument, and NotImplemented if the listener could never get an event.
+        """
         query = parse_qs(raw_query, keep_blank_values=True)
         events = frozenset(query.get("events", ()))
         if unknown := events - _NAMES:

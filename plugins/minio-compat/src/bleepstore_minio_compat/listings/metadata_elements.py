@@ -12,7 +12,7 @@ from bleepstore.plugin import ObjectDetails
 
 
 def metadata_elements(details: ObjectDetails) -> dict[str, str | Mapping[str, str]]:
-    """``UserMetadata`` and ``UserTags``, if they are not empty."""
+    """The elements ``UserMetadata`` and ``UserTags``, if they are not empty."""
     headers = {
         _capitalized(name) if name.startswith("x-amz-server-side-") else name: value
         for name, value in details.headers.items()

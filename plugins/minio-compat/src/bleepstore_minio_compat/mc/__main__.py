@@ -14,7 +14,7 @@ from bleepstore_minio_compat.mc.messages import Failure, Output
 
 
 def main(words: list[str]) -> int:
-    """The exit code: 1 after any error."""
+    """Run the command, and return the exit code: 1 after any error."""
     if reason := system.not_on_windows("mc", "use MinIO's own mc"):
         print_error(reason)
         return FAILED

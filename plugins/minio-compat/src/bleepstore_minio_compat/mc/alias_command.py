@@ -15,7 +15,7 @@ BUILT_VALUES = {"api": ("Signature V4", "s3v4"), "path": ("path style", "auto", 
 
 
 def set_alias(invocation: Invocation, output: Output) -> None:
-    """The command does not call the server if ``--api`` is given, like ``mc``."""
+    """Store an alias. The command does not call the server if ``--api`` is given, like ``mc``."""
     name, url, access_key, secret_key, *_ = [*invocation.arguments, "", ""]
     name, options = name.removesuffix("/"), invocation.options
     if not NAME.fullmatch(name):
@@ -37,7 +37,7 @@ def set_alias(invocation: Invocation, output: Output) -> None:
 
 
 async def _check_keys(client: Client) -> None:
-    """Keys without rights are valid too."""
+    """Check that the server accepts the keys. They need no permissions."""
     try:
         await client.document("GET", "/probe-of-mc-alias-set", {"location": ""})
     except ClientError as error:

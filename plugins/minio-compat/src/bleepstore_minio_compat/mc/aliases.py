@@ -47,7 +47,7 @@ class Aliases:
         self._substitute = _runtime_file(name)
 
     def get(self, name: str) -> Alias | None:
-        """``None`` if the alias is not set."""
+        """The alias from the environment or the file; ``None`` if it is not set."""
         if text := os.environ.get(f"MC_HOST_{name}"):
             return _from_variable(f"MC_HOST_{name}", text)
         entry = self._read()["aliases"].get(name)
@@ -105,7 +105,10 @@ def _runtime_file(name: str) -> Path:
 
 
 def _from_variable(variable: str, text: str) -> Alias:
-    """The keys are not URL-encoded, and the secret key can have any character except a colon."""
+    """Parse the URL in an ``MC_HOST_`` variable.
+
+    The keys are not URL-encoded, and the secret key can have any character except a colon.
+    """
     scheme, _, rest = text.partition("://")
     keys, _, address = rest.rpartition("@")
     access_key, secret_key, token, *_ = [*keys.split(":", 2), "", ""]
@@ -115,7 +118,7 @@ def _from_variable(variable: str, text: str) -> Alias:
 
 
 def _replace(path: Path, document: Mapping[str, Any]) -> None:
-    """A health check that runs at the same time reads the old file or the new one."""
+    """Write the file atomically, so that a concurrent health check reads the old file or the new one."""
     temporary = path.with_name(f"{path.name}.{os.urandom(8).hex()}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:

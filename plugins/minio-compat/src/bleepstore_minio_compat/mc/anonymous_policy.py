@@ -23,7 +23,7 @@ _EVERYBODY = ("*", {"AWS": "*"}, {"AWS": ["*"]})
 
 
 class Grant(NamedTuple):
-    """With a ``prefix``, the grant applies only to listings with exactly this prefix."""
+    """An allowed action on a resource. With a ``prefix``, only for listings with exactly this prefix."""
 
     action: str
     resource: str
@@ -77,7 +77,7 @@ class AnonymousPolicy:
         return next((name for name, expected in PERMISSIONS.items() if actions == expected), "custom")
 
     def document(self) -> dict[str, Any] | None:
-        """``None`` if no statement is left."""
+        """The JSON object of the policy; ``None`` if no statement is left."""
         statements = [*self.others, *_statements_of(self.grants)]
         return {"Version": "2012-10-17", **self._document, "Statement": statements} if statements else None
 
@@ -87,7 +87,7 @@ def _listed(value: Any) -> list[Any]:
 
 
 def _grants_of(statement: Mapping[str, Any]) -> Iterator[Grant]:
-    """Nothing if the statement is not exactly a set of grants."""
+    """The grants of a statement; none if it is not exactly a set of grants."""
     members = statement.keys() - {"Sid", "Condition"}
     if members != {"Effect", "Principal", "Action", "Resource"}:
         return
@@ -106,7 +106,10 @@ def _grants_of(statement: Mapping[str, Any]) -> Iterator[Grant]:
 
 
 def _statements_of(grants: Iterable[Grant]) -> Iterator[dict[str, Any]]:
-    """Grants with the same actions share a statement, because the size of a policy is limited."""
+    """Yield the statements for these grants.
+
+    Grants with the same actions share a statement, because the size of a policy is limited.
+    """
     actions: dict[tuple[str, str], list[str]] = defaultdict(list)
     for action, resource, prefix in sorted(grants):
         actions[resource, prefix].append(action)

@@ -9,7 +9,7 @@ from bleepstore_minio_compat.mc.messages import Failure
 
 
 class Command(NamedTuple):
-    """``arguments``: brackets mark optional ones. ``options``: those with a value end with ``=``."""
+    """A command of ``mc``. Optional ``arguments`` have brackets. ``options`` with a value end with ``=``."""
 
     function: str
     arguments: str
@@ -67,7 +67,10 @@ def usage() -> list[str]:
 
 
 def parse(words: Sequence[str], environ: Mapping[str, str]) -> Invocation:
-    """Raises Failure. Its text has no arguments or values, because they can be secret keys."""
+    """Parse the command line.
+
+    Raises Failure. Its text has no arguments or values, because they can be secret keys.
+    """
     arguments, options, spellings = _split(words, environ)
     if "help" in options or "version" in options:
         return Invocation("", (), options)

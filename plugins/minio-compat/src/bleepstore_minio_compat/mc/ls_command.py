@@ -18,7 +18,7 @@ UNITS = ("B", "KiB", "MiB", "GiB", "TiB", "PiB")
 
 
 def list_targets(invocation: Invocation, output: Output) -> None:
-    """After a failure, the command continues with the next target."""
+    """List each target. After a failure, the command continues with the next target."""
     for argument in invocation.arguments or ["."]:
         try:
             if target := find_target(argument, invocation.options):
@@ -33,7 +33,7 @@ def list_targets(invocation: Invocation, output: Output) -> None:
 
 
 def _list_directory(argument: str, output: Output) -> None:
-    """The last name can be a prefix, as for objects.
+    """List a local path. The last name can be a prefix, as for objects.
 
     So the health check ``[CMD, mc, ls, local, "|", grep, uploads]``, which has no shell, succeeds.
     """
@@ -86,7 +86,7 @@ async def _list_objects(
 
 
 def _print(output: Output, name: str, entry: Object) -> None:
-    """A folder has no time, so it is shown with the current time."""
+    """Print one entry. A folder has no time, so it is shown with the current time."""
     modified = (entry.modified or datetime.now(UTC)).astimezone()
     size = f"[{modified:%Y-%m-%d %H:%M:%S %Z}]{_size(entry.size):>7}"
     output.result(

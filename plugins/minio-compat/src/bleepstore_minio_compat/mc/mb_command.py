@@ -18,7 +18,7 @@ VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConf
 
 
 def make_buckets(invocation: Invocation, output: Output) -> None:
-    """After a failure, the command continues with the next target."""
+    """Create each bucket. After a failure, the command continues with the next target."""
     options = invocation.options
     for argument in invocation.arguments:
         failure = f"Unable to make bucket `{argument}`."
@@ -37,7 +37,10 @@ def make_buckets(invocation: Invocation, output: Output) -> None:
 
 
 def _make_directory(path: str, options: Mapping[str, str], failure: str) -> None:
-    """Setups run ``cd /data && mc mb uploads``, and the server makes the empty folder a bucket."""
+    """Create a local directory.
+
+    Setups run ``cd /data && mc mb uploads``, and the server makes the empty folder a bucket.
+    """
     if refused := [name for name in ("with-lock", "with-versioning", "region") if name in options]:
         raise Failure(failure, f"It begins with no alias, and a directory cannot have --{refused[0]}.")
     try:

@@ -31,7 +31,7 @@ class Output:
         print_result(_document(status="success", **fields) if self.as_json else text)
 
     def error(self, failure: Failure) -> None:
-        """JSON is written to standard output, as ``mc`` does."""
+        """Report an error. JSON is written to standard output, as ``mc`` does."""
         self.has_failed = True
         if self.as_json:
             error = {"message": failure.message, "cause": {"message": failure.cause}, "type": "error"}

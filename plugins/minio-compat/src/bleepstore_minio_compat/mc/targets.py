@@ -73,7 +73,10 @@ class Target:
 
 
 def find_target(argument: str, options: Mapping[str, str]) -> Target | None:
-    """``None`` if the argument begins with no alias. For ``mc`` it is then a path. Raises Failure."""
+    """Resolve ``ALIAS/BUCKET/PREFIX``. Raises Failure.
+
+    Returns ``None`` if the argument begins with no alias. For ``mc`` it is then a path.
+    """
     name, bucket, prefix, *_ = [*argument.split("/", 2), "", ""]
     if alias := Aliases(options).get(name):
         return Target(alias, options, bucket, prefix)

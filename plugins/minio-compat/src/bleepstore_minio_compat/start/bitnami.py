@@ -25,7 +25,7 @@ DISTRIBUTED = "MINIO_DISTRIBUTED_MODE_ENABLED"
 
 
 class Bitnami:
-    """``is_enabled``: the server replaces Bitnami's image. Raises CommandFailed.
+    """Reads Bitnami's variables. With ``is_enabled``, the server replaces that image. Raises CommandFailed.
 
     MinIO's own image ignores the variables. In its place they must not move a port or publish a bucket, so
     only the names of the buckets apply.
@@ -62,7 +62,10 @@ class Bitnami:
         return int(value)
 
     def _bucket(self, entry: str) -> BucketSettings | None:
-        """A wrong entry does not stop the start: Bitnami's own example has the policy ``policy``."""
+        """Parse an entry of the list of buckets.
+
+        A wrong entry does not stop the start: Bitnami's own example has the policy ``policy``.
+        """
         name, _, permission = entry.partition(":")
         if not is_bucket_name(name):
             self.warnings.append(f"{BUCKETS}: {name!r} is not created, because it is not a valid bucket name")

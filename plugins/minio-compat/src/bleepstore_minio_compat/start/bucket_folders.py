@@ -115,7 +115,7 @@ class BucketFolders:
 
 
 def _folders_in(directory: Path) -> set[str] | None:
-    """``None`` if the directory cannot be read, which the core reports."""
+    """The folders that could be buckets; ``None`` if the directory is unreadable, which the core reports."""
     with contextlib.suppress(OSError):
         paths = (path for path in directory.iterdir() if not path.name.startswith((".", DATABASE)))
         return {path.name for path in filter(os.path.isdir, paths)} - {"lost+found"}
@@ -129,7 +129,10 @@ def _read_names(path: Path) -> set[str] | None:
 
 
 def _may_be_of_store(folder: Path) -> bool:
-    """The server and its commands create folders that only the owner may enter, which ``mkdir`` does not."""
+    """Whether the store may have created this folder.
+
+    The server and its commands create folders that only the owner may enter, which ``mkdir`` does not.
+    """
     with contextlib.suppress(OSError):
         return folder.name in OF_THE_STORE or stat.S_IMODE(folder.stat().st_mode) & 0o077 == 0
     return True

@@ -60,7 +60,7 @@ def searched_files(options: Mapping[str, str], environ: Mapping[str, str]) -> li
 
 
 def check_readable_mount() -> None:
-    """Raise ConfigError if a container has certificates for root, which this user cannot read."""
+    """Refuse with ConfigError if a container has certificates for root, which this user cannot read."""
     if _is_mounted(OF_ROOT) and not os.access(OF_ROOT.parent, os.X_OK):
         raise ConfigError(
             f"{OF_ROOT}: Permission denied: mount the certificates at /certs, and add --certs-dir /certs"

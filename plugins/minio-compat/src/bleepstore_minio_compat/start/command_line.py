@@ -50,7 +50,10 @@ class CommandLine:
 
 
 def parse(arguments: Sequence[str]) -> CommandLine:
-    """Raises CommandFailed. Like MinIO, it refuses an unknown option: the next word could be its value."""
+    """Parse the command line.
+
+    Raises CommandFailed. Like MinIO, it refuses an unknown option: the next word could be its value.
+    """
     parsed = CommandLine()
     words = iter(arguments)
     for word in words:
@@ -97,7 +100,7 @@ def only_drive(drives: Sequence[str], source: str) -> str:
 
 
 def host_and_port(address: str, source: str) -> tuple[str, int]:
-    """The host is empty for all interfaces. Raises CommandFailed."""
+    """Split an address. The host is empty for all interfaces. Raises CommandFailed."""
     match = _ADDRESS.fullmatch(address)
     if match is None or int(match[3]) > 65535:
         raise CommandFailed(f"{source}: expected HOST:PORT or :PORT, found {address!r}")

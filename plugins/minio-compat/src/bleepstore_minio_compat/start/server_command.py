@@ -70,7 +70,7 @@ class Server(Launcher):
     writes_run_file = True
 
     def __init__(self, command_line: CommandLine) -> None:
-        """Raises CommandFailed."""
+        """Read the command line and the variables. Raises CommandFailed."""
         self._command_line = command_line
         self._options = command_line.options
         self.json_logs = command_line.switches.get("json", False)
@@ -189,7 +189,10 @@ class Server(Launcher):
 
 
 def _address_settings(address: str, source: str) -> dict[str, Any]:
-    """An address without a host leaves ``server.host`` as it is configured. Raises CommandFailed."""
+    """The settings for an address.
+
+    An address without a host leaves ``server.host`` as it is configured. Raises CommandFailed.
+    """
     host, port = host_and_port(address, source)
     return {"server.port": port, **({"server.host": host} if host else {})}
 
@@ -209,7 +212,7 @@ def _with_other_image(message: str) -> str:
 
 
 def _take_over(database: Path) -> None:
-    """If root starts on a store of the default image, make root the owner of its database and its lock.
+    """Make root the owner of the database and its lock, if root starts on a store of the default image.
 
     The default image cannot read the files that root writes. It now refuses to start and prints the remedy,
     instead of failing for single objects. Commands compare their user with the owner of the lock.

@@ -81,7 +81,10 @@ class Variables:
                 yield name
 
     def _key_pair(self) -> Defaults:
-        """Empty without keys. If only one half is set, the other is empty, so that the error names it."""
+        """The root credentials from the variables; empty without keys.
+
+        If only one half is set, the other is empty, so that the error names it.
+        """
         pair = []
         for root, older in zip(ROOT, OLDER, strict=True):
             files = [(self._secret(name), name) for name in (f"{root}_FILE", f"{older}_FILE")]

@@ -43,7 +43,10 @@ def changed_path(folder: Path, since: int) -> Path | None:
 
 
 def _paths(folder: Path) -> Iterator[str]:
-    """Unlike ``os.walk``, it does not keep the names of a large folder in memory."""
+    """Yield a folder and all paths below it.
+
+    Unlike ``os.walk``, it does not keep the names of a large folder in memory.
+    """
     yield str(folder)
     stack = [_entries(str(folder))]
     while stack:

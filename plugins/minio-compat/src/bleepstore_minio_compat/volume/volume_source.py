@@ -41,7 +41,7 @@ _REMEDIES = {
 
 
 def open_volume(root: Path) -> VolumeSource | None:
-    """``None`` for other directories. Raises Unreadable."""
+    """Open a volume of MinIO; ``None`` for other directories. Raises Unreadable."""
     try:
         return VolumeSource(Volume.open(root)) if (root / ".minio.sys").exists() else None
     except UnreadableError as error:
@@ -165,7 +165,10 @@ def _as_sent(value: str) -> str:
 
 
 def _checksum(version: Version) -> Checksum | None:
-    """A copy of a multipart object can have the checksum of its parts, which cannot be verified."""
+    """The checksum to verify, if any.
+
+    A copy of a multipart object can have the checksum of its parts, which cannot be verified.
+    """
     stored = version.checksum
     if stored is None or "-" in stored.value:
         return None

@@ -37,7 +37,7 @@ class Holder:
         return {policy["PolicyArn"]: policy["PolicyName"] for policy in policies}
 
     async def change(self, iam: Iam, verb: str, arn: str) -> None:
-        """``verb``: ``Attach`` or ``Detach``."""
+        """Attach or detach a policy. ``verb`` is ``Attach`` or ``Detach``."""
         await iam.call(f"{verb}{self.kind}Policy", PolicyArn=arn, **{f"{self.kind}Name": self.name})
 
 

@@ -1,7 +1,7 @@
 """With the dialect, each call of ``mc admin`` is decided by the ``admin:`` action that MinIO asks for.
 
 The table comes from running MinIO (``tests/features/from_minio/test_dialect_rights.py``). A caller without
-this action still has its rights of IAM, and the right to manage its own keys.
+this action still has its permissions of IAM, and the permission to manage its own keys.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _FOR_CHANGES = {"Effect": "Allow", "Action": "iam:*", "NotResource": ROOT_KEYS}
 
 
 async def with_admin_permissions(x: Exchange, iam: Iam) -> Iam:
-    """The rights for the call of a request. Raises MinioError if a policy denies its action."""
+    """The permissions for the call of a request. Raises MinioError if a policy denies its action."""
     actions = [f"admin:{name}" for name in _ACTIONS.get(x.operation.name, "").split()]
     decisions = {await iam.decision(action): action for action in actions}
     if Decision.ALLOW in decisions:

@@ -1,7 +1,7 @@
 """The policy of a service account: what ``add`` and ``edit`` store, and what ``info`` shows.
 
 =================================================  =========================================
-document                                           rights of the key
+document                                           permissions of the key
 =================================================  =========================================
 ``{}``, or ``{"Version": "", "Statement": null}``  all of its user: it has no policy
 any other without statements                       none: IAM stores a policy that denies all
@@ -31,7 +31,7 @@ def stored_policy(policy: Json, current: str = "") -> str:
     """The document of IAM for a key; empty if the key has no policy. Raises S3Error MalformedPolicy.
 
     ``current``: the key's stored document. It is kept if ``policy`` is what :func:`shown_policy` returns for
-    it, because it may be written for IAM, and would then give other rights after a translation.
+    it, because it may be written for IAM, and would then give other permissions after a translation.
     """
     if policy in ({}, _NO_POLICY):
         return ""

@@ -22,7 +22,7 @@ _OF_EVERY_SERVER = "arn:aws:iam::aws:policy/"
 
 
 async def add_policy(request: Request, iam: Iam) -> None:
-    """Create a policy, or give it a new version. The oldest version is deleted if there is no room."""
+    """Create a policy, or give it a new version. At the limit of versions, the oldest is deleted."""
     name = request.parameter("name")
     arn = await find_arn(request, iam, name)
     versions = await _versions(iam, arn)

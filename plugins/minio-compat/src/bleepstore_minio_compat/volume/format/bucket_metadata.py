@@ -54,8 +54,8 @@ def parse_bucket(name: str, data: bytes) -> Bucket:
     if member(fields, "LockEnabled", bool) and "object-lock" not in documents:
         unknown.append("LockEnabled")
     targets = fields.get("BucketTargetsConfigJSON")
-    sealed_key = fields.get("BucketTargetsConfigMetaJSON")
-    has_targets = isinstance(targets, bytes) and (b'"endpoint"' in targets or bool(targets and sealed_key))
+    encrypted_key = fields.get("BucketTargetsConfigMetaJSON")
+    has_targets = isinstance(targets, bytes) and (b'"endpoint"' in targets or bool(targets and encrypted_key))
     created = _time(member(fields, "Created", msgpack.ExtType))
     return Bucket(name, created, documents, unknown_settings(unknown), has_targets)
 

@@ -49,7 +49,7 @@ class Key:
     name: str = ""
     description: str = ""
     policy: dict[str, Any] = field(default_factory=dict)
-    """Narrows the rights of the parent, unless it is empty."""
+    """Narrows the permissions of the parent, unless it is empty."""
     groups: list[str] = field(default_factory=list)
     problem: Problem | None = None
     """Why the policy of a service account is unknown."""
@@ -81,7 +81,7 @@ class IdentityFiles:
         return self._all("groups", _group)
 
     def policies(self) -> dict[str, dict[str, Any] | Problem]:
-        """MinIO stores a built-in policy only if it was replaced."""
+        """The policies by name. MinIO stores a built-in policy only if it was replaced."""
         return self._all("policies", _policy)
 
     def attached(self, kind: str, name: str) -> list[str] | Problem:
@@ -123,7 +123,7 @@ class IdentityFiles:
                     paths.append((*path, name))
 
     def _document(self, path: str) -> dict[str, Any] | None:
-        """None if it is missing. Raises `UnreadableError`."""
+        """Read a JSON document; `None` if it is missing. Raises `UnreadableError`."""
         names = (*_IAM, *path.split("/"))
         data = self.volume.system_document(*names[1:])
         if data is None:
@@ -169,7 +169,7 @@ def _is_enabled(document: dict[str, Any]) -> bool:
 
 
 def _expiry(credentials: dict[str, Any]) -> datetime | None:
-    """A key that never expires has the year 1 or 1970."""
+    """When a key expires, or `None` for never, which MinIO stores as the year 1 or 1970."""
     text = _member(credentials, "expiration", str, optional=True)
     try:
         moment = datetime.fromisoformat(text or "0001-01-01T00:00:00Z")
@@ -191,7 +191,8 @@ def _key(name: str, document: dict[str, Any]) -> Key:
 def _service_account(name: str, document: dict[str, Any]) -> Key:
     key = _key(name, document)
     credentials = document["credentials"]
-    key.parent, key.groups = _member(credentials, "parentUser", str), _texts(credentials, "groups")
+    key.parent = _member(credentials, "parentUser", str)
+    key.groups = _texts(credentials, "groups")
     key.name = _member(credentials, "name", str, optional=True)
     key.description = _member(credentials, "description", str, optional=True)
     try:
@@ -202,7 +203,10 @@ def _service_account(name: str, document: dict[str, Any]) -> Key:
 
 
 def _policy_in_token(token: str, parent: str) -> dict[str, Any]:
-    """The token is a JWT. The field `claims` next to it is outdated after `mc admin user svcacct edit`."""
+    """The policy in the token of a service account.
+
+    The token is a JWT. The field `claims` next to it is outdated after `mc admin user svcacct edit`.
+    """
     try:
         _, payload, _ = token.split(".")
         claims = _json_object(urlsafe_b64decode(f"{payload}=="), "the token is not a JWT")

@@ -34,7 +34,7 @@ _ENCRYPTIONS = {
 
 
 def is_deleted(internal: Mapping[str, bytes]) -> bool:
-    """MinIO keeps a deleted version, unlisted, until its tier or replication target has deleted it too."""
+    # MinIO keeps a deleted version, unlisted, until its tier or replication target has deleted it too.
     return FREE_VERSION in internal or bool(internal.get(_PURGE_STATUS))
 
 

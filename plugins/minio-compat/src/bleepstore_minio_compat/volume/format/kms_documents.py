@@ -17,8 +17,8 @@ from bleepstore_minio_compat.admin.body_encryption import ARGON2_AES, SALT, Body
 from bleepstore_minio_compat.volume.format.reasons import Reason, UnreadableError
 
 _START = 5
-_SEALED, _IV = 48, 16
-"""Lengths in bytes."""
+_ENCRYPTED_KEY_BYTES = 48
+_IV_BYTES = 16
 
 
 def is_encrypted(data: bytes) -> bool:
@@ -26,15 +26,15 @@ def is_encrypted(data: bytes) -> bool:
 
 
 def decrypt(data: bytes, path: str, kms_key: bytes | None) -> bytes:
-    """`path` is the document's path from the root of the volume. Raises `UnreadableError`."""
+    """Decrypt the document at `path`, relative to the root of the volume. Raises `UnreadableError`."""
     if kms_key is None:
         raise UnreadableError(Reason.ENCRYPTED, "MinIO had a KMS")
     end = _START + int.from_bytes(data[1:_START], "little")
     context = json.dumps({".minio.sys": path}, separators=(",", ":"), ensure_ascii=False).encode()
     try:
         header = json.loads(data[_START:end])
-        sealed, iv, nonce = _sealed_key(b64decode(header["kmskey"]))
-        key = AESGCM(hmac.digest(kms_key, iv, "sha256")).decrypt(nonce, sealed, context)
+        encrypted_key, iv, nonce = _split_stored_key(b64decode(header["kmskey"]))
+        key = AESGCM(hmac.digest(kms_key, iv, "sha256")).decrypt(nonce, encrypted_key, context)
         return BodyKey(b"", ARGON2_AES, key).decrypt(
             bytes(SALT + 1) + b64decode(header["nonce"]) + data[end:]
         )
@@ -42,9 +42,13 @@ def decrypt(data: bytes, path: str, kms_key: bytes | None) -> bytes:
         raise UnreadableError(Reason.ENCRYPTED, "MINIO_KMS_SECRET_KEY does not decrypt it") from None
 
 
-def _sealed_key(stored: bytes) -> tuple[bytes, bytes, bytes]:
+def _split_stored_key(stored: bytes) -> tuple[bytes, bytes, bytes]:
     """The encrypted key of a document, its IV and its nonce. Releases up to 2024-02-06 write them as JSON."""
     if stored.startswith(b'{"aead"'):
         fields = json.loads(stored)
         return b64decode(fields["bytes"]), b64decode(fields["iv"]), b64decode(fields["nonce"])
-    return stored[:_SEALED], stored[_SEALED : _SEALED + _IV], stored[_SEALED + _IV :]
+    return (
+        stored[:_ENCRYPTED_KEY_BYTES],
+        stored[_ENCRYPTED_KEY_BYTES : _ENCRYPTED_KEY_BYTES + _IV_BYTES],
+        stored[_ENCRYPTED_KEY_BYTES + _IV_BYTES :],
+    )

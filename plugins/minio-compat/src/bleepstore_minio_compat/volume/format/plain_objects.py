@@ -48,7 +48,7 @@ _ETAG = re.compile(r"(?!0{32})[0-9a-f]{32}(?:-([1-9][0-9]{0,4}))?")
 
 
 def walk(root: Path, bucket: str) -> Generator[StoredObject, None, None]:
-    """An empty folder is the object `NAME/`."""
+    """Yield the objects of a bucket. An empty folder is the object `NAME/`."""
     names = [bucket]
     is_empty = False
     stack = [entries(root, (bucket,))]  # not recursive, because a key can have 512 levels
@@ -100,7 +100,7 @@ def _object(root: Path, names: tuple[str, ...]) -> StoredObject:
 
 
 def _described(root: Path, version: Version, names: tuple[str, ...]) -> Version:
-    """MinIO serves a file whose `fs.json` is missing or empty."""
+    """Add the metadata from `fs.json`. MinIO serves a file whose `fs.json` is missing or empty."""
     path = (".minio.sys", "buckets", *names, "fs.json")
     try:
         status = file_status(root, path)

@@ -43,7 +43,7 @@ class Volume:
 
     @classmethod
     def open(cls, root: Path) -> Self:
-        """Raises `UnreadableError` unless `root` is MinIO's only drive, in a known format."""
+        """Open a volume. Raises `UnreadableError` unless `root` is MinIO's only drive, in a known format."""
         try:
             document = read_file(root, (_SYSTEM, "format.json"), _MAX_FORMAT_BYTES)
         except MissingFileError:
@@ -51,7 +51,7 @@ class Volume:
         return cls(root, require_single_drive(document))
 
     def bucket_names(self) -> list[str]:
-        """The names are sorted. A symbolic link is listed too, so that `objects` reports it."""
+        """The sorted names of the buckets. A symbolic link is listed too, so that `objects` reports it."""
         return sorted(
             name
             for name, file_type in entries(self.root, ())
@@ -59,7 +59,10 @@ class Volume:
         )
 
     def bucket(self, name: str) -> Bucket:
-        """Does not raise: see `Bucket.problem`. A folder from `mkdir` is a bucket without settings."""
+        """Read a bucket with its settings.
+
+        Does not raise: see `Bucket.problem`. A folder from `mkdir` is a bucket without settings.
+        """
         try:
             data = self.system_document("buckets", name, ".metadata.bin")
             if data is not None:
@@ -86,7 +89,10 @@ class Volume:
         return b"".join(self.read(versions[0]))
 
     def _separate_settings(self, bucket: str) -> Bucket:
-        """The folders next to these files have the `fs.json` of objects."""
+        """Read the settings of a bucket that has a file for each.
+
+        The folders next to these files have the `fs.json` of objects.
+        """
         folder = (_SYSTEM, "buckets", bucket)
         settings = {}
         unknown = []
@@ -131,7 +137,10 @@ _MAX_FORMAT_BYTES = 1 << 20
 
 
 def require_single_drive(data: bytes) -> bool:
-    """Returns whether the drive has the format `fs`, in which each object is a plain file."""
+    """Check that MinIO used a single drive. Raises `UnreadableError`.
+
+    Returns whether the drive has the format `fs`, in which each object is a plain file.
+    """
     try:
         document = json.loads(data)
     except (ValueError, RecursionError):

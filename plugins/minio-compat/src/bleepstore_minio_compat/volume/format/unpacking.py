@@ -46,7 +46,7 @@ class Values:
         return typed(self._call(self._unpacker.unpack), expected, f"a value in {self._name}")
 
     def take_map_length(self) -> int:
-        """The keys and values of the map follow as single values."""
+        """Read the length of a map. The keys and values of the map follow as single values."""
         return int(self._call(self._unpacker.read_map_header))
 
     def _call(self, read: Callable[[], Any]) -> Any:
@@ -80,14 +80,14 @@ def member(fields: Mapping[str, object], name: str, expected: type[T]) -> T:
 
 
 def list_member(fields: Mapping[str, object], name: str, expected: type[T]) -> list[T]:
-    """Go writes an empty list as nil."""
+    # Go writes an empty list as nil.
     if fields.get(name) is None:
         return []
     return [typed(item, expected, f"an item of {name}") for item in member(fields, name, list)]
 
 
 def map_member(fields: Mapping[str, object], name: str, expected: type[T]) -> dict[str, T]:
-    """Go writes an empty map as nil."""
+    # Go writes an empty map as nil.
     if fields.get(name) is None:
         return {}
     return {

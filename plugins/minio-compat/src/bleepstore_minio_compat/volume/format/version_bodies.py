@@ -81,7 +81,10 @@ def _version(entry: xl_meta.Entry, inline: Mapping[str, bytes], folder: tuple[st
 
 
 def _fields(entry: xl_meta.Entry) -> dict[str, Any]:
-    """Raises for the whole object: if header and body disagree, the order of the versions is unknown."""
+    """Unpack the fields of a version, and check them against its header.
+
+    An error applies to the whole object: if header and body disagree, the order of the versions is unknown.
+    """
     body = unpack(entry.body, dict, "the body of a version")
     if member(body, "Type", int) != entry.type:
         raise damaged("header and body of a version have different types")
@@ -141,7 +144,7 @@ def _is_multipart(version: Version) -> bool:
 
 
 def _data_folder_name(fields: Mapping[str, object]) -> str:
-    """The name is always a UUID, so it cannot lead out of the object's folder."""
+    # The name is always a UUID, so it cannot lead out of the object's folder.
     name = member(fields, "DDir", bytes)
     if len(name) != 16:
         raise damaged("the name of the data folder is not a UUID")
@@ -168,7 +171,7 @@ _ALGORITHMS = {2: ("SHA256", 32), 4: ("SHA1", 20), 8: ("CRC32", 4), 16: ("CRC32C
 
 
 def _parse_checksum(data: bytes, uploaded_parts: int) -> Checksum | None:
-    """`uploaded_parts` is 0 for a version from a single PUT or a copy."""
+    """Parse a stored checksum. `uploaded_parts` is 0 for a version from a single PUT or a copy."""
     if not data:
         return None
     flags, data = _varint(data)

@@ -50,7 +50,10 @@ def read(root: Path, version: Version) -> Generator[bytes, None, None]:
 
 
 def _mismatch(version: Version, actual: str) -> UnreadableError:
-    """With `--no-compat`, MinIO uses a random UUID instead of the MD5 of an object or a part."""
+    """The error for data that does not match its ETag.
+
+    With `--no-compat`, MinIO uses a random UUID instead of the MD5 of an object or a part.
+    """
     detail = f"the data has the ETag {actual} instead of {version.etag}"
     if version.multipart:
         return damaged(f"{detail}, which is also the case if MinIO ran with --no-compat")

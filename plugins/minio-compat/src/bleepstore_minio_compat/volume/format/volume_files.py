@@ -47,7 +47,7 @@ def folder_exists(root: Path, names: Sequence[str]) -> bool:
 
 
 def file_status(root: Path, names: Sequence[str]) -> os.stat_result | None:
-    """None if the name is missing, also because one of its folders is a regular file."""
+    """The status of a file; `None` if it is missing, or if one of its folders is a regular file."""
     with _reported(names[-1]), suppress(FileNotFoundError, NotADirectoryError):
         return os.lstat("/".join((str(root), *names)))
     return None

@@ -28,5 +28,5 @@ def with_all_denies(translated: str, *, has_dialect: bool) -> str:
 
 
 def have_same_statements(one: str, other: str) -> bool:
-    """MinIO stores the lists of a policy in another order than a setup script has them."""
+    # MinIO stores the lists of a policy in another order than a setup script has them.
     return comparable(json.loads(one).get("Statement")) == comparable(json.loads(other).get("Statement"))

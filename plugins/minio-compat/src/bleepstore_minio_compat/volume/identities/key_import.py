@@ -47,7 +47,7 @@ class NewKey:
     def of(
         cls, key: Key, groups: Collection[str] = (), *, has_dialect: bool, is_user_complete: bool = True
     ) -> NewKey:
-        """``groups`` are the groups of the key's user."""
+        """Translate a key of MinIO. ``groups`` are the groups of its user."""
         if key.problem is not None:
             return cls.without_permissions(key, f"its policy is unreadable ({key.problem})")
         if others := set(key.groups).difference(groups):
@@ -113,7 +113,7 @@ class KeyImport:
             await change("UpdateAccessKey", **named, Status="Inactive")
 
     async def try_to_add(self, change: Change, new: NewKey, user: str) -> NewKey:
-        """Returns what became of the key. If IAM refuses its policy, it is added without rights."""
+        """Add a key, and return the outcome. If IAM refuses its policy, it is added without permissions."""
         try:
             try:
                 await self.add(change, new, user)
@@ -157,7 +157,10 @@ class KeyImport:
             await self._import(new, ROOT_HOLDER)
 
     async def import_as_orphan(self, key: Key, cause: str, remedy: str = "") -> None:
-        """A later import moves the key to its user, if it can."""
+        """Import a key without permissions, for the user ``ORPHANS``.
+
+        A later import moves the key to its user, if it can.
+        """
         remedy = remedy or "remove it with `mc admin user svcacct rm`, and add it to the right user"
         new = NewKey.without_permissions(key, f"{cause}, so the user {ORPHANS} has the key", remedy)
         if await self._store.owner(key.access_key) == ORPHANS:

@@ -21,7 +21,7 @@ class Outcomes:
         self._dry_run = dry_run
 
     def imported(self, name: str, cause: str = "", remedy: str = "") -> None:
-        """``cause``: why it is disabled."""
+        """Report an imported identity. If it is disabled, ``cause`` says why."""
         if cause:
             self.problem("to disable" if self._dry_run else "disabled", name, f"{cause}; {remedy}")
         else:

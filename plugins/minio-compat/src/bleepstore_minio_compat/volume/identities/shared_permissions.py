@@ -100,12 +100,15 @@ class SharedPermissions:
         return [GUARD, *names[: MAX_ATTACHED - 1]]
 
     async def attach(self, change: Change, kind: str, name: str, policies: Iterable[str]) -> None:
-        """``kind``: ``User`` or ``Group``."""
+        """Attach policies to a user or a group. ``kind`` is ``User`` or ``Group``."""
         for arn in map(self._store.policy_arn, policies):
             await change(f"Attach{kind}Policy", PolicyArn=arn, **{f"{kind}Name": name})
 
     def claim_name(self, kind: str, name: str, stored: str | None = None) -> None:
-        """Raises S3Error unless IAM can store the name. ``stored``: the spelling that the store has."""
+        """Reserve a name, or raise S3Error if IAM cannot store it.
+
+        ``stored`` is its spelling in the store.
+        """
         check_name(name, kind, INVALID)
         if (other := self._names.setdefault((kind, name.lower()), stored or name)) != name:
             raise S3Error(
@@ -113,7 +116,10 @@ class SharedPermissions:
             )
 
     async def _is_usable(self, name: str) -> bool:
-        """A built-in policy is stored when it is first attached, unless the volume may have replaced it."""
+        """Whether a policy can be attached.
+
+        A built-in policy is stored when it is first attached, unless the volume may have replaced it.
+        """
         if name not in self._usable and name in BUILT_IN and ALL not in self._documents:
             self._usable[name] = await self._import_policy(name, json.loads(BUILT_IN[name]))
         return self._usable.get(name, False)
@@ -137,7 +143,10 @@ class SharedPermissions:
         return is_new is not None
 
     async def _put_policy(self, name: str, document: dict[str, Any]) -> bool | None:
-        """Returns whether it is new, or ``None`` if the store has another content. Raises S3Error."""
+        """Create a policy, unless it exists.
+
+        Returns whether it is new, or ``None`` if the store has another content. Raises S3Error.
+        """
         self.claim_name("policy", name)
         translated = with_all_denies(to_iam(write_policy(document)), has_dialect=self._store.has_dialect)
         existing = await self._store.policy(name)
@@ -149,7 +158,7 @@ class SharedPermissions:
         return True
 
     async def _import_group(self, name: str, group: Group, attached: list[str] | Problem) -> bool:
-        """Returns whether it has the same rules as at MinIO. Raises S3Error."""
+        """Import a group. Returns whether it has the same rules as at MinIO. Raises S3Error."""
         label, existing, causes = f"group {name}", await self._store.group(name), list[str]()
         self.claim_name("group", name, existing["GroupName"] if existing else None)
         policies = await self.policies_for(attached, causes)

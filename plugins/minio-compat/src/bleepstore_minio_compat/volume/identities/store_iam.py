@@ -30,7 +30,7 @@ _MISSING = ("NoSuchEntity", "ValidationError")
 
 class StoreIam:
     def __init__(self, settings: Settings, services: Services | None, *, dry_run: bool) -> None:
-        """``services``: ``None`` for a dry run without a store."""
+        # `services` is None for a dry run without a store.
         self._services = services
         self._dry_run = dry_run
         # A dry run neither creates the store nor turns the dialect on.
@@ -132,7 +132,9 @@ class StoreIam:
     def _exchange(self) -> Exchange:
         assert self._services is not None
         x = Exchange()
-        x.services, x.method, x.now = self._services, "POST", self._services.clock()
+        x.services = self._services
+        x.method = "POST"
+        x.now = self._services.clock()
         x.authentication = Authentication(identity=Identity(account=self._services.accounts.first))
         return x
 

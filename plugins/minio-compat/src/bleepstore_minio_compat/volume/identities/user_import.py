@@ -40,7 +40,7 @@ async def import_identities(
     *,
     dry_run: bool,
 ) -> None:
-    """See ``ImportSource.import_identities``."""
+    """Import policies, groups, users and keys. See ``ImportSource.import_identities``."""
     root, kms_key = await asyncio.to_thread(_root_and_kms_key, settings)
     files = IdentityFiles(volume, kms_key)
     store = StoreIam(settings, services, dry_run=dry_run)
@@ -49,14 +49,14 @@ async def import_identities(
     accounts = _valid_keys("service account", await asyncio.to_thread(files.service_accounts), outcomes)
     if any((*users.values(), *accounts.values())) and not await _prepare_key_file(store, outcomes):
         return
-    rights = SharedPermissions(files, store, outcomes)
+    permissions = SharedPermissions(files, store, outcomes)
     keys = KeyImport(store, outcomes)
-    await rights.import_policies()
-    await rights.import_groups()
+    await permissions.import_policies()
+    await permissions.import_groups()
     by_parent: dict[str, list[Key]] = {}
     for key in filter(None, accounts.values()):
         by_parent.setdefault(key.parent, []).append(key)
-    importer = UserImport(files, store, rights, outcomes, root)
+    importer = UserImport(files, store, permissions, outcomes, root)
     for name, user in users.items():
         own = by_parent.pop(name, [])
         for key in await importer.import_user(user, own) if user else own:
@@ -86,7 +86,7 @@ def _valid_keys(kind: str, stored: dict[str, Key | Problem], outcomes: Outcomes)
 
 
 async def _prepare_key_file(store: StoreIam, outcomes: Outcomes) -> bool:
-    """Returns whether secret keys can be stored."""
+    """Create the key file if necessary, and return whether secret keys can be stored."""
     try:
         if not (fault := await store.key_file_fault()) and (path := store.create_key_file()):
             text = "it protects the secret keys of users, and backups do not contain it: keep a copy"
@@ -120,31 +120,31 @@ class UserImport:
         self,
         files: IdentityFiles,
         store: StoreIam,
-        rights: SharedPermissions,
+        permissions: SharedPermissions,
         outcomes: Outcomes,
         root: str | None,
     ) -> None:
         self._files = files
         self._store = store
-        self._rights = rights
+        self._permissions = permissions
         self._outcomes = outcomes
         self._keys = KeyImport(store, outcomes)
         self._root = root
 
     async def import_user(self, user: Key, keys: list[Key]) -> list[Key]:
-        """``keys``: its service accounts. Returns those that still need a user."""
+        """Import a user with its service accounts, ``keys``. Returns the keys that still need a user."""
         name, existing = user.access_key, await self._store.user(user.access_key)
         try:
             if name.lower() in (ROOT_HOLDER, ORPHANS) or name == self._root:
                 raise S3Error("InvalidRequest", "this name is reserved here, or is the name of the root user")
-            self._rights.claim_name("user", name, existing["UserName"] if existing else None)
+            self._permissions.claim_name("user", name, existing["UserName"] if existing else None)
         except S3Error as error:
             await self._keys.import_as_orphan(user, error.message.removesuffix("."))
             return keys
-        groups, causes = self._rights.groups_of(name)
+        groups, causes = self._permissions.groups_of(name)
         attached = await asyncio.to_thread(self._files.attached, "user", name)
         try:
-            policies = await self._rights.policies_for(attached, causes)
+            policies = await self._permissions.policies_for(attached, causes)
             user = replace(user, is_enabled=user.is_enabled and not causes)
             new = [
                 NewKey.of(key, groups, has_dialect=self._store.has_dialect, is_user_complete=not causes)
@@ -176,7 +176,7 @@ class UserImport:
         await self._keys.add(change, NewKey(replace(user, is_enabled=True)), name)
         if not user.is_enabled:
             await change("DisableUser", UserName=name)
-        await self._rights.attach(change, "User", name, policies)
+        await self._permissions.attach(change, "User", name, policies)
         for group in groups:
             await change("AddUserToGroup", GroupName=group, UserName=name)
         return [await self._keys.try_to_add(change, key, name) for key in keys]
