@@ -11,7 +11,7 @@ from typing import Any
 
 from bleepstore.monitoring import backup_history
 from bleepstore_backend_local.backup import targets
-from bleepstore_backend_local.backup.targets import status_record
+from bleepstore_backend_local.backup.targets import backup_command
 from bleepstore_backend_local.backup.targets.files import Listed, TargetFiles
 
 
@@ -32,7 +32,7 @@ def use_clock(clock: Any, replace: Callable[[object, str, object], None] = setat
 
     replace(TargetFiles, "listing", timed_listing)
     replace(backup_history, "now", lambda: clock.now + clock.skew)
-    replace(status_record, "time", SimpleNamespace(time_ns=time_ns))
+    replace(backup_command, "time", SimpleNamespace(time_ns=time_ns))
     for entry in pkgutil.walk_packages(targets.__path__, f"{targets.__name__}."):
         if hasattr(module := importlib.import_module(entry.name), "time_ns"):
             replace(module, "time_ns", time_ns)

@@ -98,7 +98,7 @@ FAULTS = {
         "has no backup",
         [(module, "is_removed", has_any_mark) for module in (known_files, catalog)],
     ),
-    "run_looks_for_no_blobs": ("is missing", [(after_run, "odd_blobs", returning([]))]),
+    "run_looks_for_no_blobs": ("is missing", [(after_run, "spot_check_blobs", returning([]))]),
     "resent_file_is_not_read_back": (
         "cut short",
         [(CheckReads, "read_now", returning("")), (after_run, "note_resent", lambda *_: "")],

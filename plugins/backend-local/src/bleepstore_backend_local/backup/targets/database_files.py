@@ -56,7 +56,7 @@ class Hashes(NamedTuple):
 
 
 def hashes_of(database: Path) -> Hashes:
-    """The hashes of the pages are written next to the database. Raises OSError."""
+    """Hash a database, and write the hashes of its pages next to it. Raises OSError."""
     whole = hashlib.sha256()
     pages = database.with_suffix(".hashes")
     with _private(pages) as file:
@@ -210,7 +210,7 @@ async def changed_pages(files: TargetFiles, point: Point) -> AsyncIterator[tuple
 
 
 def check_rebuilt(database: Path, point: Point) -> None:
-    """Raises Damaged unless the file has the hash of the point, and OSError."""
+    """Check that the file has the hash of the point. Raises Damaged, OSError."""
     whole = hashlib.sha256()
     for digests in map(_page_digests, _pieces_of(database)):
         whole.update(b"".join(digests))
@@ -219,6 +219,9 @@ def check_rebuilt(database: Path, point: Point) -> None:
 
 
 def _private(path: Path) -> BufferedRandom:
-    """A new file is not truncated, because ext4 would then write all of it to the disk when it is closed."""
+    """Open a file for writing that only its owner can read.
+
+    A new file is not truncated, because ext4 would then write all of it to the disk when it is closed.
+    """
     path.touch(mode=0o600)
     return path.open("w+b" if path.stat().st_size else "r+b")

@@ -41,7 +41,10 @@ def has_tag(database: Path, run: str, tag: bytes) -> bool:
 
 
 def _tag(database: Path, run: str, key: bytes) -> bytes | None:
-    """Returns ``None`` after a concurrent commit, and after errors, which the full check then reports."""
+    """Compute the tag of a database, preceded by its key.
+
+    Returns ``None`` after a concurrent commit, and after errors, which the full check then reports.
+    """
     with (
         contextlib.suppress(OSError, sqlite3.Error, ValueError, TypeError),
         database.open("rb") as file,

@@ -81,7 +81,10 @@ def _is_rebuilt(database: Path, point: Point) -> bool:
 
 
 class PointBlobs(SavedBlobs):
-    """A file counts as missing only if the point is still there. So an unmounted target ends the command."""
+    """Reads the blobs of one point.
+
+    A file counts as missing only if the point is still there. So an unmounted target ends the command.
+    """
 
     def __init__(self, files: TargetFiles, point: Point) -> None:
         super().__init__(files)

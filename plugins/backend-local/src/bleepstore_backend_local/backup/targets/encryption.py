@@ -57,13 +57,13 @@ def _new_file(key: bytes, name: str) -> tuple[bytes, BlobCipher]:
 
 
 def encrypt_whole(key: bytes, name: str, content: bytes) -> bytes:
-    """The bytes of a small file."""
+    """Encrypt a small file in one step."""
     header, cipher = _new_file(key, name)
     return header + cipher.encrypt_all(content)
 
 
-async def sealed(key: bytes, name: str, pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
-    """The bytes of a file, in pieces."""
+async def encrypt_pieces(key: bytes, name: str, pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
+    """Encrypt a file piece by piece."""
     header, cipher = _new_file(key, name)
     count = 0
     rest = b""
@@ -87,7 +87,7 @@ class Decryptor:
         self._name = name
 
     async def plain(self, pieces: AsyncIterable[bytes], first: int = 0) -> AsyncIterator[bytes]:
-        """Yields only bytes that are authentic. Raises Damaged, also if the end of the file is missing.
+        """Yields only bytes that are authentic. Raises Damaged, even if the end of the file is missing.
 
         ``first``: the number of the block that follows the header in ``pieces``.
         """

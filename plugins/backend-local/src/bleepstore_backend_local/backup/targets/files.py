@@ -34,10 +34,10 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backup.targets.encryption import (
     HEADER,
     Decryptor,
+    encrypt_pieces,
     encrypt_whole,
     encrypted_size,
     fingerprint,
-    sealed,
 )
 
 BLOBS = "blobs"
@@ -76,7 +76,10 @@ def blob_file(blob: str) -> str:
 
 
 class TargetFiles:
-    """The first segment of a name is a bucket of the backend. All methods raise :class:`TargetFailed`."""
+    """The files of one target.
+
+    The first segment of a name is a bucket of the backend. All methods raise :class:`TargetFailed`.
+    """
 
     def __init__(self, url: str, backend: NativeBackend, keys: Sequence[bytes]) -> None:
         self.url = url
@@ -97,7 +100,10 @@ class TargetFiles:
 
     @contextlib.contextmanager
     def failures(self, name: str = "") -> Iterator[None]:
-        """With ``name``, the faults of this one file are raised as :data:`FILE_FAULTS`."""
+        """Turn the faults of the backend into :class:`TargetFailed`.
+
+        With ``name``, the faults of this one file are raised as :data:`FILE_FAULTS`.
+        """
         self.steps += 1
         try:
             yield
@@ -127,7 +133,7 @@ class TargetFiles:
         with self.failures():
             staged = await self.backend.stage(secrets.token_hex(16), size=stored, target=place)
         try:
-            async for piece in sealed(self.key, name, pieces):
+            async for piece in encrypt_pieces(self.key, name, pieces):
                 header = header or piece[:HEADER]
                 with self.failures():
                     await staged.write(piece)
@@ -179,7 +185,10 @@ class TargetFiles:
                 await self.backend.sync_names(folder)
 
     async def _begins_with(self, name: str, header: bytes) -> bool:
-        """If a response is lost, the retry finds the first attempt's file. Its random salt identifies it."""
+        """Whether a file has this header.
+
+        If a response is lost, the retry finds the first attempt's file. Its random salt identifies it.
+        """
         return await self.header(name) == header
 
     async def header(self, name: str) -> bytes:
@@ -193,10 +202,10 @@ class TargetFiles:
         """Whether a header has the fingerprint of one of the keys."""
         return any(fingerprint(key) in header for key in self._keys)
 
-    async def read(self, name: str, unsealing: Decryptor | None = None) -> AsyncGenerator[bytes]:
+    async def read(self, name: str, decryptor: Decryptor | None = None) -> AsyncGenerator[bytes]:
         """The plain bytes. Use ``contextlib.aclosing`` to read only a part. Raises :data:`FILE_FAULTS`."""
         async with contextlib.aclosing(self._stored(name)) as stored:
-            async for piece in (unsealing or self.unsealing(name)).plain(stored):
+            async for piece in (decryptor or self.decryptor(name)).plain(stored):
                 yield piece
 
     @property
@@ -221,7 +230,7 @@ class TargetFiles:
             name = names[stored_name]
             self.received_bytes += len(content)
             with contextlib.suppress(Damaged):
-                contents[name] = self.unsealing(name).plain_whole(content)
+                contents[name] = self.decryptor(name).plain_whole(content)
         return contents
 
     async def read_from(self, name: str, block: int) -> AsyncGenerator[bytes]:
@@ -234,10 +243,10 @@ class TargetFiles:
                         yield piece
 
         async with contextlib.aclosing(header_and_rest()) as stored:
-            async for piece in self.unsealing(name).plain(stored, block):
+            async for piece in self.decryptor(name).plain(stored, block):
                 yield piece
 
-    def unsealing(self, name: str) -> Decryptor:
+    def decryptor(self, name: str) -> Decryptor:
         return Decryptor(self._keys, name)
 
     async def _stored(self, name: str, length: int | None = None, start: int = 0) -> AsyncGenerator[bytes]:
@@ -282,7 +291,7 @@ class TargetFiles:
                 yield Listed(f"{bucket}/{found.key}", found.size, found.modified)
 
     async def delete(self, name: str) -> None:
-        """A missing file is not an error."""
+        """Delete a file, if it exists."""
         with self.failures():
             if (found := await self.backend.stat(self._name_of(name))) is not None:
                 await self.backend.delete(found.name, token=found.token)
@@ -301,7 +310,7 @@ class FileStream:
         self._rest = bytearray()
 
     async def take(self, size: int) -> bytes:
-        """Raises Damaged if the file ends before."""
+        """Read exactly ``size`` bytes. Raises Damaged if the file ends earlier."""
         while len(self._rest) < size:
             if (piece := await anext(self._pieces, None)) is None:
                 raise Damaged(f"{self.name} is cut short")

@@ -39,7 +39,10 @@ class IncludedKeys(NamedTuple):
 
 
 async def included_keys(source: Source, database: Path, earlier: Mapping[str, str]) -> IncludedKeys:
-    """``earlier``: the secrets of the newest point. Raises sqlite3.Error."""
+    """Collect the keys that a new point saves.
+
+    ``earlier`` has the secrets of the newest point. Raises sqlite3.Error.
+    """
     section = source.settings.sections.get("backup")
     includes = not isinstance(section, BackupSettings) or section.include_keys
     needed, rows = source.needed_files(database), await _data_keys(source, database)
@@ -70,7 +73,10 @@ async def _data_keys(source: Source, database: Path) -> list[KeyRow]:
 
 
 def _add_earlier(secrets: dict[str, str], earlier: Mapping[str, str], name: str) -> None:
-    """Both kinds of files have one key on each line, and the first one is for new secrets."""
+    """Append the keys that only the earlier point has to the key file ``name``.
+
+    Both kinds of files have one key on each line, and the first one is for new secrets.
+    """
     if name not in earlier:
         return
     own, old = (base64.b64decode(one.get(name, "")) for one in (secrets, earlier))

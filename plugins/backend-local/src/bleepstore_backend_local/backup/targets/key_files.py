@@ -20,7 +20,7 @@ ROOT_KEY = "encryption.root_key"
 
 
 def saved_secret(point: Point, name: str) -> bytes:
-    """Empty if the point lacks it."""
+    """The content of a key file in a point. It is empty if the point lacks that file."""
     return base64.b64decode(point.secrets.get(name, ""))
 
 

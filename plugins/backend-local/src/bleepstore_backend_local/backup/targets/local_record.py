@@ -1,16 +1,24 @@
-"""What a node knows about one target. It is in ``DIR/backups/``, because it must not change the store.
+"""The *record*: what one node knows about one *target*, the place at a URL that holds its backups.
 
-The record saves listings and downloads. Without it, the next run lists the target and begins a new base.
+A *run* makes one backup, called a *point*. A point stores how the database differs from a *base*, a full copy
+of an earlier database. A *blob* is a file with object data, and is sent only once.
 
-::
+The record is a folder in ``DIR/backups/``. It is not in the store's database, because a backup must not
+change the store::
 
-    lock             one command at a time works on the target
-    record.db        facts, and names of blobs. A damaged one is replaced
+    lock             held by the one command that works on the target. Others are refused with ``Busy``
+    record.db        single values (see ``facts.py``), and sets of blob names
     runs             the ids of the runs that may have written a point, and the services that had points
     base.ID.hashes   a hash of each page of the newest base
     copy.*           the work files of a run
     survey.db        the work file of the daily check
     reported.*       the files that ``backups check`` has found to be bad
+
+``record.db`` saves listings and downloads. If it is damaged, it is deleted and created again, and the next
+run lists the target and begins a new base. ``runs`` is a separate file and survives that. It proves that this
+data directory made the newest point: without it, a single server needs ``--take-over``.
+
+This module never touches the target.
 """
 
 from __future__ import annotations
@@ -29,9 +37,11 @@ from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.settings import spelling_of
+from bleepstore_backend_local.backup.targets.facts import Facts, StoredValue
 
 FOLDER = "backups"
 MAX_RUNS = 10_000
+"""The file ``runs`` keeps the run ids among this many last lines."""
 _TABLES = """
     CREATE TABLE IF NOT EXISTS facts (name TEXT PRIMARY KEY, value);
     CREATE TABLE IF NOT EXISTS unsent (name BLOB PRIMARY KEY, size INTEGER NOT NULL) WITHOUT ROWID;
@@ -47,75 +57,101 @@ class Busy(CommandFailed):
 
 
 class LocalRecord:
-    """Names of blobs are 16 bytes here. All methods block, and raise sqlite3.Error and OSError."""
+    """An open record. Blob names are 16 bytes here. All methods block, and raise sqlite3.Error or OSError."""
 
     def __init__(self, folder: Path, database: sqlite3.Connection) -> None:
         self.folder = folder
         self.database = database
+        self.facts = Facts(_FactTable(database))
         self.sent = Names(database, "sent")
         """The blobs that the target has."""
         self.vanished = Names(database, "vanished")
         """The blobs that the target has lost. If they are in ``sent`` again, the next check reports them."""
         self.in_base = Names(database, "in_base")
-        """The blobs of the base with the id in the fact ``base``."""
+        """The blobs of the base ``facts.base_id``."""
         self.in_copy = Names(database, "in_copy")
         """The blobs of the database that is being saved."""
         self.unsent = UnsentBlobs(database)
 
-    def fact(self, name: str) -> str | bytes | int | None:
-        row = self.database.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
-        return None if row is None else row[0]
-
-    def note(self, **facts: str | bytes | int | None) -> None:
-        with _transaction(self.database):
-            self.database.executemany("INSERT OR REPLACE INTO facts VALUES (?, ?)", facts.items())
+    def transaction(self) -> contextlib.AbstractContextManager[None]:
+        """Commit all changes that a ``with`` block makes to ``record.db`` together, or none of them."""
+        return _transaction(self.database)
 
     def forget_blobs(self) -> None:
-        """The target is another one, or another copy of the store may have pruned it."""
-        with _transaction(self.database):
+        """Forget which blobs were sent: the target was replaced, or another writer may have pruned it."""
+        with self.transaction():
             self.sent.clear()
             self.vanished.clear()
-            self.note(sent_as_of=None)
+            self.facts.sent_as_of_run = None
 
     def has_written(self, run: str) -> bool:
-        return any(line.partition(" ")[0] == run for line in self._runs())
+        """Whether the run with this id was made from this data directory."""
+        first_words = (line.partition(" ")[0] for line in self._read_runs_file())
+        return run in first_words
 
     def note_run(self, run: str) -> None:
-        """Call this before the point is published. Otherwise a kill would make it look like another's."""
-        self._add_line(run)
+        """Record a run id as our own.
+
+        Call this before the point is written. After a kill in between, the point would otherwise seem to come
+        from another data directory, and later runs would be refused.
+        """
+        self._append_to_runs_file(run)
 
     def had_points(self, service: str) -> bool:
-        """Whether a point was published at this URL of this service."""
-        return f"published {_digest(service)}" in self._runs()
+        """Whether a point was published at this URL. ``service`` tells endpoints with the same URL apart."""
+        return f"published {_digest(service)}" in self._read_runs_file()
 
     def note_published(self, service: str) -> None:
         if not self.had_points(service):
-            self._add_line(f"published {_digest(service)}")
+            self._append_to_runs_file(f"published {_digest(service)}")
 
-    def _runs(self) -> list[str]:
-        with contextlib.suppress(FileNotFoundError):
+    def _read_runs_file(self) -> list[str]:
+        try:
             return (self.folder / "runs").read_text(errors="replace").splitlines()
-        return []
+        except FileNotFoundError:
+            return []
 
-    def _add_line(self, line: str) -> None:
-        lines = [*self._runs(), line]
-        kept = [*(one for one in lines[:-MAX_RUNS] if one.startswith("published")), *lines[-MAX_RUNS:], ""]
-        write_file(self.folder / "runs", "\n".join(kept).encode())
+    def _append_to_runs_file(self, new_line: str) -> None:
+        lines = [*self._read_runs_file(), new_line]
+        recent_lines = lines[-MAX_RUNS:]
+        # Old run ids are dropped. The services stay, or an emptied target would be taken for a new one.
+        old_services = [line for line in lines[:-MAX_RUNS] if line.startswith("published")]
+        text = "\n".join(old_services + recent_lines) + "\n"
+        write_file(self.folder / "runs", text.encode())
 
     def page_hashes(self, base: str) -> Path | None:
-        """The file with the hashes of a base, if it is the last one that this node has written."""
+        """The file with the page hashes of a base, or ``None`` unless it is this node's latest base."""
         path = self.folder / f"base.{base}.hashes"
-        return path if self.fact("base") == base and path.is_file() else None
+        if self.facts.base_id == base and path.is_file():
+            return path
+        return None
 
     def note_base(self, base: str, page_hashes: Path) -> None:
-        """The database that is being saved is now the base. The file of its hashes is moved."""
+        """Make the database that is being saved the new base. ``page_hashes`` replaces the old hash file."""
         for path in self.folder.glob("base.*"):
             path.unlink()
         file_calls.replace(page_hashes, self.folder / f"base.{base}.hashes")
-        with _transaction(self.database):
+
+        # The id and the names change together, or a point could be compared with the blobs of another base.
+        with self.transaction():
             self.in_base.clear()
             self.database.execute("INSERT INTO in_base SELECT name FROM in_copy")
-            self.note(base=base)
+            self.facts.base_id = base
+
+
+class _FactTable:
+    """The rows behind :class:`Facts`."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+
+    def get(self, key: str) -> StoredValue:
+        row = self._database.execute("SELECT value FROM facts WHERE name = ?", (key,)).fetchone()
+        return None if row is None else row[0]
+
+    def __setitem__(self, key: str, value: StoredValue) -> None:
+        with _transaction(self._database):
+            self._database.execute("INSERT OR REPLACE INTO facts VALUES (?, ?)", (key, value))
 
 
 class UnsentBlobs:
@@ -128,26 +164,26 @@ class UnsentBlobs:
         self._database.execute("DELETE FROM unsent")
 
     def add(self, blobs: Iterable[tuple[bytes, int]]) -> None:
-        """It leaves out those that the target has."""
+        """Add blobs by name and size, except those that the target already has."""
         statement = "INSERT OR IGNORE INTO unsent SELECT ?, ? WHERE ? NOT IN sent"
         with _transaction(self._database):
             self._database.executemany(statement, ((name, size, name) for name, size in blobs))
 
     def totals(self) -> tuple[int, int]:
-        """The number of the blobs, and of their bytes."""
+        """The number of blobs, and their total size in bytes."""
         count, size = self._database.execute("SELECT count(*), total(size) FROM unsent").fetchone()
         return count, int(size)
 
     def __iter__(self) -> Iterator[tuple[bytes, int]]:
         query = "SELECT name, size FROM unsent WHERE name > ? ORDER BY name LIMIT 1000"
-        after = b""
-        while rows := self._database.execute(query, (after,)).fetchall():
+        last_name = b""
+        while rows := self._database.execute(query, (last_name,)).fetchall():
             yield from rows
-            after = rows[-1][0]
+            last_name, _ = rows[-1]
 
 
 class Names:
-    """A set of names in a table. A million of them would need too much memory."""
+    """A set of blob names. It is a table, because a million names would need too much memory."""
 
     def __init__(self, database: sqlite3.Connection, table: str) -> None:
         self._database = database
@@ -157,13 +193,15 @@ class Names:
         return self._run("SELECT 1 FROM {} WHERE name = ?", name).fetchone() is not None
 
     def __len__(self) -> int:
-        return int(self._run("SELECT count(*) FROM {}").fetchone()[0])
+        (count,) = self._run("SELECT count(*) FROM {}").fetchone()
+        return int(count)
 
     def __iter__(self) -> Iterator[bytes]:
         return (name for (name,) in self._run("SELECT name FROM {}"))
 
     def without(self, other: Names) -> Iterator[bytes]:
-        return (name for (name,) in self._run(f"SELECT name FROM {{}} WHERE name NOT IN {other._table}"))  # noqa: S608 - constants
+        query = f"SELECT name FROM {{}} WHERE name NOT IN {other._table}"  # noqa: S608 - constants
+        return (name for (name,) in self._run(query))
 
     def count_without(self, other: Names) -> int:
         return sum(1 for _ in self.without(other))
@@ -178,6 +216,7 @@ class Names:
         self._run("DELETE FROM {}")
 
     def _run(self, statement: str, *values: bytes) -> sqlite3.Cursor:
+        """Execute a statement in which ``{}`` stands for this table."""
         return self._database.execute(statement.format(self._table), values)
 
     def _for_each(self, statement: str, names: Iterable[bytes]) -> None:
@@ -187,6 +226,7 @@ class Names:
 
 @contextlib.contextmanager
 def _transaction(database: sqlite3.Connection) -> Iterator[None]:
+    """Run the block in a new transaction, or as part of the one that is open."""
     if database.in_transaction:
         yield
         return
@@ -196,9 +236,14 @@ def _transaction(database: sqlite3.Connection) -> Iterator[None]:
 
 
 def folder_for(directory: Path, url: str) -> Path:
-    """All spellings of a URL share one record and lock, even across services: each run checks the record."""
-    folder = folder_of(url)
-    return directory / FOLDER / _digest(spelling_of(url) if folder is None else os.path.realpath(folder))
+    """The folder of the record for a URL, in the data directory ``directory``.
+
+    All spellings of a URL share one record and lock, even across services. That is safe, because each run
+    compares the id of the target with the recorded one.
+    """
+    target_folder = folder_of(url)
+    place = spelling_of(url) if target_folder is None else os.path.realpath(target_folder)
+    return directory / FOLDER / _digest(place)
 
 
 def _digest(text: str) -> str:
@@ -207,25 +252,42 @@ def _digest(text: str) -> str:
 
 @contextlib.contextmanager
 def locked_record(directory: Path, url: str) -> Iterator[LocalRecord]:
-    """One lock covers manual and scheduled runs. Raises :class:`Busy`, OSError, sqlite3.Error."""
+    """Lock and open the record for a URL. A missing or damaged ``record.db`` is replaced by an empty one.
+
+    Manual and scheduled runs take the same lock. Raises :class:`Busy` if it is held, OSError, sqlite3.Error.
+    """
     folder = folder_for(directory, url)
     make_folder(folder)
-    with open_lock(folder / "lock", create=True) as file:
-        if not lock(file):
+    with open_lock(folder / "lock", create=True) as lock_file:
+        if not lock(lock_file):
             raise Busy(f"{url}: another backup or check of this store is running")
-        if not _is_intact(path := folder / "record.db"):
-            for damaged in folder.glob("record.db*"):
+
+        path = folder / "record.db"
+        if not _is_intact(path):
+            for damaged in folder.glob("record.db*"):  # the database and its journal
                 damaged.unlink()
+
         path.touch(mode=0o600)
         with contextlib.closing(connect(path, read_only=False)) as database:
             database.executescript(f"BEGIN; {_TABLES} COMMIT;")
             yield LocalRecord(folder, database)
 
 
+def recorded_facts(folder: Path) -> Facts:
+    """Read a copy of the facts of the record in a folder, without its lock. Raises OSError, sqlite3.Error."""
+    path = folder / "record.db"
+    if not path.exists():
+        return Facts({})
+    with contextlib.closing(connect(path, read_only=True)) as database:
+        rows = database.execute("SELECT name, value FROM facts").fetchall()
+    return Facts(dict(rows))
+
+
 def _is_intact(path: Path) -> bool:
     path.touch(mode=0o600)
     try:
-        with contextlib.closing(connect(path, read_only=False)) as database:  # it may have to undo a journal
+        # The connection must be able to write, because SQLite may have to roll back a journal.
+        with contextlib.closing(connect(path, read_only=False)) as database:
             return not find_damage(database)
     except UnicodeError:
         return False

@@ -42,7 +42,10 @@ def service_of(url: str, settings: Settings) -> str:
 
 
 def check_places(settings: Settings, url: str, key_file: Path) -> None:
-    """Raises CommandFailed if the key or the target would be lost with the store, or be read with it."""
+    """Refuse a key or a target that would be lost with the store, or be read with it.
+
+    Raises CommandFailed.
+    """
     target = folder_of(url)
     for name, folder in _folders_of_store(settings):
         if _is_inside(key_file, folder):
@@ -64,7 +67,7 @@ def check_places(settings: Settings, url: str, key_file: Path) -> None:
 
 
 def check_configured_places(settings: Settings) -> None:
-    """Raise CommandFailed for the places that a run would refuse. ``config check`` calls this."""
+    """Check the places in the settings as a run would, for ``config check``. Raises CommandFailed."""
     section = settings.sections["backup"]
     if section.to:
         key = section.key_file
@@ -107,7 +110,7 @@ def checked_destination(options: Namespace, url: str) -> Destination:
 
 
 async def check_other_server(files: TargetFiles, name: str, database: Path) -> None:
-    """Raises CommandFailed if a file of the target is an object of this store.
+    """Check that a file of the target is not an object of this store. Raises CommandFailed.
 
     Addresses cannot show that, because a server has many. The ETag can: each file has a random salt.
     """

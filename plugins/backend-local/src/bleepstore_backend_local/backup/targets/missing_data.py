@@ -45,7 +45,10 @@ async def restore_missing_from_url(options: Namespace) -> int:
 
 
 async def _saved_keys(files: TargetFiles, point: Point, new: NewStore, numbers: Sequence[int]) -> SavedKeys:
-    """The keys come newest first. The points that were made after a key was damaged have the damaged key."""
+    """Yield the data keys of each point, newest first.
+
+    The points that were made after a key was damaged have the damaged key.
+    """
     async with contextlib.aclosing(rebuilt_databases(files, new, numbers, lambda _: True)) as databases:
         async for saved, database in databases:
             rows = await keys_of_backup(database.parent, new.settings.encryption, PointBlobs(files, point))

@@ -24,7 +24,7 @@ def section_of(options: Namespace) -> BackupSettings:
 
 
 def key_file_of(options: Namespace) -> Path:
-    """Raises CommandFailed."""
+    """The key file that ``--key-file`` or the settings name. Raises CommandFailed if there is none."""
     file: Path | None = options.key_file or section_of(options).key_file
     if file is None:
         text = "backups at a URL are encrypted: name their key with --key-file or backup.key_file"
@@ -35,7 +35,7 @@ def key_file_of(options: Namespace) -> Path:
 
 
 def keys_of(options: Namespace) -> Sequence[bytes]:
-    """Raises CommandFailed."""
+    """Read the keys of the backups from their file. Raises CommandFailed."""
     try:
         return read_key_file(key_file_of(options))
     except KeyUnavailable as fault:
@@ -46,7 +46,10 @@ def keys_of(options: Namespace) -> Sequence[bytes]:
 async def opened_target(
     options: Namespace, url: str, *, writes: bool = False, may_be_new: bool = False
 ) -> AsyncIterator[TargetFiles]:
-    """Only ``writes`` allows writing, and ``may_be_new`` accepts an empty place. Raises CommandFailed."""
+    """Open the target at a URL.
+
+    Only ``writes`` allows writing, and ``may_be_new`` accepts an empty place. Raises CommandFailed.
+    """
     backend = options.storage_at(url, "backup", writes=writes)
     if not isinstance(backend, NativeBackend):
         raise CommandFailed(f"{url}: this backend cannot hold backups, because it has no native layout")

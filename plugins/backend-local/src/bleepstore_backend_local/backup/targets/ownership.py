@@ -1,4 +1,22 @@
-"""Decides whether a store may add backups to a target. Nothing is written or deleted before that."""
+"""Decides whether a store may add backups to a *target*, the place at a URL that holds them.
+
+No backup is written or deleted before that. One backup is a *point*. The *owner file* ``owner/store`` has the
+id of the store and a random id of the target. The *record* is what this node remembers about the target.
+
+A target is always refused if:
+
+- its backups belong to another store, or were encrypted with another key;
+- a later release has written its newest point in an unknown format;
+- it has points or an owner file, but none of them can be read.
+
+Unless the operator passes ``--take-over``, it is also refused if:
+
+- it had backups and is empty now, like a disk that is not mounted;
+- its newest point may have data that this store lacks. That point is from another copy of the store, has a
+  later state, or (except in a cluster) was not made from this data directory.
+
+If the target is accepted, a missing, damaged or foreign owner file is written again.
+"""
 
 from __future__ import annotations
 
@@ -18,39 +36,50 @@ from bleepstore.terminal import CommandFailed, format_time
 from bleepstore_backend_local.backup.targets.encryption import LaterFormat, OtherKey
 from bleepstore_backend_local.backup.targets.files import FILE_FAULTS, OWNER, TargetFiles, whole
 from bleepstore_backend_local.backup.targets.local_record import LocalRecord
-from bleepstore_backend_local.backup.targets.points import Found, Point, point_file, survey_points
+from bleepstore_backend_local.backup.targets.points import Point, PointSurvey, survey_points
 from bleepstore_backend_local.backup.targets.target_detection import UNDELETE
 
 
 class StoreState(NamedTuple):
-    """The members are those of :class:`Point`."""
+    """Which store a database belongs to, and how far it has come. :class:`Point` has the same fields."""
 
     store: str
     history: int
+    """When the store was last restored, or 0. It tells a restored copy from its original."""
     seq: int
+    """The sequence number of the last command that the store has applied."""
     feature_level: int
 
     @classmethod
     def of(cls, database: Path) -> StoreState:
-        """Raises sqlite3.Error."""
+        """Read the state from a database. Raises sqlite3.Error."""
         with contextlib.closing(connect(database, read_only=True)) as connection:
-            store, seq, level = connection.execute(
-                "SELECT store_id, seq, feature_level FROM state"
-            ).fetchone()
+            query = "SELECT store_id, seq, feature_level FROM state"
+            store, seq, feature_level = connection.execute(query).fetchone()
+
+            history = 0
             has_notes = connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'notes'").fetchone()
-            (history,) = (has_notes and connection.execute(LAST_RESTORE).fetchone()) or (0,)
-        return cls(store, history, seq, level)
+            if has_notes:
+                last_restore = connection.execute(LAST_RESTORE).fetchone()
+                if last_restore is not None:
+                    (history,) = last_restore
+        return cls(store, history, seq, feature_level)
 
 
-async def find_points(files: TargetFiles) -> Found:
-    """Raises CommandFailed if the key is wrong, or if a later release has written the newest point."""
-    found = await survey_points(files)
-    for fault in found.faults:
+async def find_points(files: TargetFiles) -> PointSurvey:
+    """List the points, and read the newest one that can be read.
+
+    Raises CommandFailed if the key is wrong, or if a later release has written the newest point.
+    """
+    survey = await survey_points(files)
+    for fault in survey.faults:
         if isinstance(fault, LaterFormat):
             raise CommandFailed(f"{files.url}: {fault}: upgrade BleepStore")
-    if found.newest is None and found.faults and all(isinstance(fault, OtherKey) for fault in found.faults):
+
+    has_only_unreadable_points = survey.newest is None and bool(survey.faults)
+    if has_only_unreadable_points and all(isinstance(fault, OtherKey) for fault in survey.faults):
         raise _wrong_key(files)
-    return found
+    return survey
 
 
 def _wrong_key(files: TargetFiles) -> CommandFailed:
@@ -62,69 +91,90 @@ def _wrong_key(files: TargetFiles) -> CommandFailed:
 async def claim(
     files: TargetFiles,
     record: LocalRecord,
-    found: Found,
-    own: StoreState,
+    survey: PointSurvey,
+    state: StoreState,
     *,
     had_points: bool,
     is_node: bool,
     take_over: bool,
 ) -> None:
-    """Check that the target belongs to this store, and choose its key. Raises CommandFailed."""
-    owner, newest = await _owner(files, found), found.newest
-    if (
-        owner
-        and newest
-        and (newest.store != owner["store"] or newest.target not in ("", owner.get("target")))
-    ):
-        owner = {}  # no point agrees with it
-    for store in filter(None, (owner.get("store"), newest and newest.store)):
-        if store != own.store:
-            raise CommandFailed(
-                f"{files.url}: holds the backups of another store ({store}): use another prefix"
-            )
-    is_gone = had_points and not owner
+    """Check that this store may write to the target, and set ``files.key`` and ``files.owner``.
+
+    ``had_points`` says whether the record knows of earlier backups there, and ``is_node`` whether the store
+    is a cluster. Raises CommandFailed.
+    """
+    newest = survey.newest
+    owner = await _read_owner_and_key(files, survey)
+    if owner and newest and not _agrees_with_owner(newest, owner):
+        # The survey accepts such a point only if no point agrees with the owner file. So that file is wrong.
+        owner = {}
+
+    # All refusals come before the write, so that a refused run leaves the owner file as it is.
+    _check_same_store(files.url, owner.get("store"), state)
+    if newest is not None:
+        _check_same_store(files.url, newest.store, state)
     if not take_over:
-        _check_continues(files.url, record, newest, own, is_gone=is_gone, is_node=is_node)
+        is_gone = had_points and not owner
+        _check_continues(files.url, record, newest, state, is_gone=is_gone, is_node=is_node)
+
     if not owner:
-        known = (newest.target or record.fact("target")) if newest else None
-        owner = {"store": own.store, "target": secrets.token_hex(16) if known is None else str(known)}
-        document, is_missing = json.dumps(owner).encode(), await files.size(OWNER) is None
-        if not await files.write(OWNER, whole(document), len(document), replace=newest is not None):
-            raise CommandFailed(f"{files.url}: another backup has just begun there")
-        if newest is not None:
-            record.note(owner_fault=f"{OWNER} {'is missing' if is_missing else 'was changed'}")
+        owner = await _write_owner(files, record, newest, state)
     files.owner = owner
-    if (target := owner.get("target", "")) != record.fact("target"):  # disks can take turns at one URL
-        record.forget_blobs()
-        record.note(target=target, known_files=None, last_number=None, checked=None, queued=None, reads=None)
+
+    # Several disks can take turns at one URL. What the record knows about one is wrong for the next.
+    target_id = owner.get("target", "")
+    if target_id != record.facts.target_id:
+        _reset_record(record, target_id)
 
 
-async def _owner(files: TargetFiles, found: Found) -> Mapping[str, str]:
-    """The ids of the store and the target; none if their file must be written. It also sets the key."""
-    unsealing = files.unsealing(OWNER)
+async def _read_owner_and_key(files: TargetFiles, survey: PointSurvey) -> Mapping[str, str]:
+    """Read the ids in the owner file. The result is empty if that file must be written.
+
+    A key file can hold several keys. ``files.key`` becomes the one that the target already uses.
+    """
+    decryptor = files.decryptor(OWNER)
     try:
-        document = b"".join([piece async for piece in files.read(OWNER, unsealing)])
+        document = b"".join([piece async for piece in files.read(OWNER, decryptor)])
     except FILE_FAULTS as fault:
-        if found.newest is not None:
-            unsealing = files.unsealing(point_file(found.newest.number))
-            async with contextlib.aclosing(files.read(found.newest.file, unsealing)) as pieces:
-                await anext(pieces)
-            files.key = unsealing.key
+        if survey.newest is not None:
+            files.key = await _key_of(files, survey.newest)
         elif isinstance(fault, OtherKey):
             raise _wrong_key(files) from None
-        elif found.listed or isinstance(fault, Damaged):
+        elif survey.listed or isinstance(fault, Damaged):
             raise CommandFailed(
                 f"{files.url}: {fault}, and no backup can be read: use another prefix"
             ) from None
         return {}
-    files.key = unsealing.key
+
+    files.key = decryptor.key
     return dict(json.loads(document))
 
 
+async def _key_of(files: TargetFiles, point: Point) -> bytes:
+    """The key that decrypts the first block of a point."""
+    decryptor = files.decryptor(point.file)
+    async with contextlib.aclosing(files.read(point.file, decryptor)) as pieces:
+        await anext(pieces)
+    return decryptor.key
+
+
+def _agrees_with_owner(point: Point, owner: Mapping[str, str]) -> bool:
+    # Points of release 0.5 do not name their target.
+    return point.store == owner["store"] and point.target in ("", owner.get("target"))
+
+
+def _check_same_store(url: str, store: str | None, state: StoreState) -> None:
+    if store and store != state.store:
+        raise CommandFailed(f"{url}: holds the backups of another store ({store}): use another prefix")
+
+
 def _check_continues(
-    url: str, record: LocalRecord, newest: Point | None, own: StoreState, *, is_gone: bool, is_node: bool
+    url: str, record: LocalRecord, newest: Point | None, state: StoreState, *, is_gone: bool, is_node: bool
 ) -> None:
-    """Raises CommandFailed unless the store follows from the newest point."""
+    """Check that the store continues from the newest point, or that the target is new.
+
+    ``is_gone`` means that the target had backups, and has no owner file now. Raises CommandFailed.
+    """
     take_over = f"run `bleepstore backup DIR {shlex.quote(url)} --take-over`"
     if newest is None:
         if is_gone:
@@ -133,18 +183,62 @@ def _check_continues(
                 f"good, {take_over}"
             )
         return
-    if newest.history != own.history:
+
+    if newest.history != state.history:
         reason = "is of another copy of this store, since one of them was restored. It may have newer data"
-    elif newest.seq > own.seq:
+    elif newest.seq > state.seq:
         reason = "has newer data: a later state than this store, which may have been rolled back"
-    elif not is_node and not record.has_written(newest.run):
+    elif not is_node and not record.has_written(newest.run):  # in a cluster, any node may have made it
         reason = "was not made from this data directory. It has newer data if the directory was rolled back"
     else:
         return
-    new = f"{record.folder.absolute().parents[1]}-backup-{newest.number}"
-    restore = shlex.join(("bleepstore", "restore", new, url, "--number", str(newest.number)))
+
+    data_directory = record.folder.absolute().parent.parent  # the record is DIR/backups/ID
+    new_directory = f"{data_directory}-backup-{newest.number}"
+    restore = shlex.join(("bleepstore", "restore", new_directory, url, "--number", str(newest.number)))
     raise CommandFailed(
         f"{url}: its newest backup, of {format_time(newest.time)}, {reason}. To restore that data, run "
         f"`{restore}`. If this is the only running copy of the store, and you want to keep its state, "
         f"{take_over}"
     )
+
+
+async def _write_owner(
+    files: TargetFiles, record: LocalRecord, newest: Point | None, state: StoreState
+) -> Mapping[str, str]:
+    """Write the owner file of a new target, or repair that of a target with points. Returns its ids."""
+    target_id = None
+    if newest is not None:
+        # The target keeps its id, because the existing points name it.
+        target_id = newest.target or record.facts.target_id
+    if target_id is None:
+        target_id = secrets.token_hex(16)
+    owner = {"store": state.store, "target": target_id}
+    document = json.dumps(owner).encode()
+
+    is_repair = newest is not None
+    was_missing = await files.size(OWNER) is None
+    # At a new target the file is written only if it is absent. Of two stores that begin at once, one fails.
+    is_written = await files.write(OWNER, whole(document), len(document), replace=is_repair)
+    if not is_written:
+        raise CommandFailed(f"{files.url}: another backup has just begun there")
+
+    if is_repair:
+        fault = "is missing" if was_missing else "was changed"
+        record.facts.owner_fault = f"{OWNER} {fault}"
+    return owner
+
+
+def _reset_record(record: LocalRecord, target_id: str) -> None:
+    """Make the record describe a target about which it knows nothing yet."""
+    # The blobs are forgotten first. Once the record has the new id, no later run repeats this reset.
+    record.forget_blobs()
+
+    facts = record.facts
+    with record.transaction():
+        facts.target_id = target_id
+        facts.known_files_json = None
+        facts.last_number = None
+        facts.checked_at = None
+        facts.queued_at = None
+        facts.reads_json = None

@@ -73,7 +73,7 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
 
 
 async def _warn_of_wrong_times(files: TargetFiles, numbers: Sequence[int], chosen: Point) -> None:
-    """The numbers of points have the true order. Warn of wrong times from the chosen point on."""
+    """Warn of wrong times from the chosen point on. The numbers of the points have the true order."""
     latest = None
     for number in numbers:
         with contextlib.suppress(*FILE_FAULTS):
@@ -95,7 +95,7 @@ def undelete_advice(fault: BaseException) -> str:
 
 
 def describe_point(point: Point) -> str:
-    """``backup 7 of 2026-01-31 10:05:00 UTC+01:00, 2 h 5 min old``."""
+    """Describe a point, as in ``backup 7 of 2026-01-31 10:05:00 UTC+01:00, 2 h 5 min old``."""
     age = format_duration(max(time.time() - point.time / 1000, 0))
     return f"backup {point.number} of {format_time(point.time)}, {age} old"
 

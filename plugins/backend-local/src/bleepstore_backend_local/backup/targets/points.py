@@ -29,7 +29,10 @@ MAX_GAP = 10_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Point:
-    """Later releases may add members. If an earlier one must not ignore them, they raise the format."""
+    """The description of one backup.
+
+    Later releases may add members. If an earlier one must not ignore them, they raise the format.
+    """
 
     number: int
     store: str
@@ -112,7 +115,7 @@ async def opened_point(files: TargetFiles, number: int) -> AsyncIterator[tuple[P
 
 
 async def read_point(files: TargetFiles, number: int) -> Point:
-    """Reads only the beginning of the file. Raises ``FILE_FAULTS``, of which ``Stray`` is one."""
+    """Read the description at the beginning of a point. Raises ``FILE_FAULTS``, of which ``Stray`` is one."""
     point, owner = await _description(files, number), await owner_of(files)
     is_other = owner and (point.store != owner["store"] or point.target not in ("", owner.get("target")))
     if is_other and (await files.size(point.base_file) is None or await _is_confirmed(files, owner, point)):
@@ -135,7 +138,7 @@ async def _is_confirmed(files: TargetFiles, owner: Mapping[str, str], other: Poi
     return False
 
 
-class Found(NamedTuple):
+class PointSurvey(NamedTuple):
     """The files below ``points/``."""
 
     listed: Mapping[int, Listed]
@@ -153,7 +156,7 @@ async def listed_points(files: TargetFiles) -> Mapping[int, Listed]:
     return (await survey_points(files)).listed
 
 
-async def survey_points(files: TargetFiles, known: Point | None = None) -> Found:
+async def survey_points(files: TargetFiles, known: Point | None = None) -> PointSurvey:
     """Tell points from stray files. ``known``: a point that need not be read again."""
     everything = await files_below(files, POINTS)
     numbered = dict(sorted((number, one) for one in everything if (number := number_in(one.name))))
@@ -170,7 +173,7 @@ async def survey_points(files: TargetFiles, known: Point | None = None) -> Found
         if await _may_be_point(files, number, numbered[number], faults[number], listed, newest):
             listed[number] = numbered[number]
     strays = {one.name: one.size for one in everything if number_in(one.name) not in listed}
-    return Found(listed, newest, [faults[number] for number in faults if number in listed], strays)
+    return PointSurvey(listed, newest, [faults[number] for number in faults if number in listed], strays)
 
 
 async def _may_be_point(
@@ -185,13 +188,13 @@ async def _may_be_point(
     if isinstance(fault, Stray) or (newest and newest.strays.get(file.name) == file.size):
         return False
     header, last = await files.header(file.name), max(earlier, default=0)
-    is_sealed = files.names_key(header) or isinstance(fault, LaterFormat)
+    has_backup_header = files.names_key(header) or isinstance(fault, LaterFormat)
     if newest is None:
-        is_sealed = is_sealed or (isinstance(fault, OtherKey) and not await owner_of(files))
-    elif is_sealed:
+        has_backup_header = has_backup_header or (isinstance(fault, OtherKey) and not await owner_of(files))
+    elif has_backup_header:
         twins = (one for at, one in earlier.items() if one.size == file.size and at <= newest.number)
         if header in [await files.header(one.name) for one in twins]:  # each file has its own salt
             return False
-    return (is_sealed and (newest is None or number - last <= MAX_GAP)) or (
+    return (has_backup_header and (newest is None or number - last <= MAX_GAP)) or (
         number <= await number_after(files, last)
     )

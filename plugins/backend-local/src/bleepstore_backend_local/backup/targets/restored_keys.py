@@ -40,7 +40,8 @@ class KeyFiles:
     """The key files of the store in ``directory``."""
 
     def __init__(self, point: Point, directory: Path, settings: Settings) -> None:
-        self._point, self._directory = point, Path(os.path.abspath(directory))  # noqa: PTH100 - without ".."
+        self._point = point
+        self._directory = Path(os.path.abspath(directory))  # noqa: PTH100 - without ".."
         self.settings = settings
         """The settings with which the server finds the files."""
         self.paths: dict[str, Path] = {}
@@ -56,7 +57,10 @@ class KeyFiles:
         return "".join(f"{line}; " for line in system.powershell_lines(values)) or for_unix
 
     def write(self) -> None:
-        """Raises CommandFailed, OSError."""
+        """Write the users' key file and the root keys, if the point has them.
+
+        Raises CommandFailed, OSError.
+        """
         if content := saved_secret(self._point, KEY_FILE):
             self._write_users_key(content)
         if content := saved_root_keys(self._point):

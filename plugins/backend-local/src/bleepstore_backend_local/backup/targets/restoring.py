@@ -138,7 +138,10 @@ class Restore:
             raise
 
     async def _check_intact(self, saved: Path) -> None:
-        """An older release saves damaged rows. The database stays in the work folder for a salvage."""
+        """Refuse a database with damaged rows, which an older release could save.
+
+        It stays in the work folder for a salvage.
+        """
         if (finding := await asyncio.to_thread(first_damage, saved)) is None:
             return
         if self._new.objects is not None:

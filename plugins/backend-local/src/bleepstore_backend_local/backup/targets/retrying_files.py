@@ -32,7 +32,10 @@ class RetryingFiles(TargetFiles):
                 await _wait(retries, error)
 
     async def _stored(self, name: str, length: int | None = None, start: int = 0) -> AsyncGenerator[bytes]:
-        """After an error, the read continues after the bytes that have arrived."""
+        """Read the stored bytes of a file.
+
+        After an error, the read continues after the bytes that have arrived.
+        """
         retries = Retries()
         while length != 0:
             try:
@@ -71,9 +74,10 @@ class RetryingFiles(TargetFiles):
                 await self._wait(retries, error)
 
     async def _is_absent(self, name: str, error: TargetFailed) -> bool:
-        """S3 answers 403 for a missing key unless the user may list the whole bucket.
+        """Whether a read was refused only because the file does not exist.
 
-        See https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html.
+        S3 answers 403 for a missing key unless the user may list the whole bucket. See
+        https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html.
         """
         if isinstance(error.__cause__, AccessRefused):
             bucket, _, key = name.partition("/")

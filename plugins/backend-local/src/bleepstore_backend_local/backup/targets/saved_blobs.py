@@ -36,7 +36,10 @@ FAR = 1024 * 1024
 
 
 async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, replace: bool = False) -> int:
-    """Returns the stored size of the file. Raises TargetFailed, and the StorageFaults of ``source``."""
+    """Send one blob, and return the stored size of its file.
+
+    Raises TargetFailed, and the StorageFaults of ``source``.
+    """
     label = await source.read_label(blob.name) or b""
     reader = await source.open(blob)
 
@@ -121,7 +124,10 @@ class SavedBlobs(StorageBackend):
         return None
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> SavedBlob:
-        """A file always begins with the label. A span that is far behind it takes further requests."""
+        """Open a blob, or a span of it.
+
+        A file always begins with the label. A span that is far behind it takes further requests.
+        """
         pieces = self._read(blob_file(blob.name))
         stream = FileStream(blob_file(blob.name), pieces)
         try:

@@ -32,7 +32,7 @@ from bleepstore_backend_local.backup.targets.points import Point
 
 @contextlib.asynccontextmanager
 async def opened_store(options: Namespace, url: str) -> AsyncIterator[Services]:
-    """Raises CommandFailed."""
+    """Open a point as a store, to export its objects. Raises CommandFailed."""
     async with opened_backup(options, url) as (files, point), contextlib.AsyncExitStack() as stack:
         if point.metadata_only:
             raise CommandFailed(
@@ -52,7 +52,10 @@ async def opened_store(options: Namespace, url: str) -> AsyncIterator[Services]:
 
 
 async def check_rows(url: str, point: Point, database: Path) -> None:
-    """A listing would leave out the object of a damaged row. Raises CommandFailed, sqlite3.Error."""
+    """Refuse a database with a damaged row, because a listing would leave out its object.
+
+    Raises CommandFailed, sqlite3.Error.
+    """
     if (finding := await asyncio.to_thread(first_damage, database)) is not None:
         raise CommandFailed(
             f"{url}: the database of backup {point.number} is damaged ({finding}): choose another backup "

@@ -46,7 +46,7 @@ class Source:
 
 @contextlib.asynccontextmanager
 async def opened_source(options: Namespace) -> AsyncIterator[Source]:
-    """Raises CommandFailed, and the errors of ``failures``."""
+    """Open the store that the options name. Raises CommandFailed, and the errors of ``failures``."""
     settings: Settings = options.settings
     database, objects = places_of(settings)
     storage: StorageBackend | None = None
@@ -68,7 +68,10 @@ async def opened_source(options: Namespace) -> AsyncIterator[Source]:
 
 
 async def _join_node(options: Namespace, database: Path, stack: contextlib.AsyncExitStack) -> Services:
-    """The server must run. Otherwise this process would become the node, and the server could not start."""
+    """Attach to the running server of a cluster's node.
+
+    The server must run. Otherwise this process would become the node, and the server could not start.
+    """
     if has_writer(database.with_name(f"{database.name}-writer")):
         services: Services = await stack.enter_async_context(options.open_store(shared=True))
         if services.metadata.attached:

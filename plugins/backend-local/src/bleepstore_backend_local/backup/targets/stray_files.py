@@ -61,5 +61,8 @@ def stray_finding(url: str, names: Collection[str]) -> str:
 
 
 def printable(name: str) -> str:
-    """Other programs choose the name, so it must not look like a command or control a terminal."""
+    """Make the name of a stray file safe to print.
+
+    Other programs choose the name, so it must not look like a command or control a terminal.
+    """
     return re.sub(r"[^\w ./()+,=~-]", "?", name[:100])

@@ -79,7 +79,7 @@ def _check_other_use(url: str, folder: Path | None, owner: str | None) -> None:
 
 
 def refuse_plain_backup(url: str) -> None:
-    """Raises TargetFailed if a ``file://`` URL names a backup in a plain folder."""
+    """Refuse a ``file://`` URL that names a backup in a plain folder. Raises TargetFailed."""
     if is_backup(folder_of(url)):
         raise TargetFailed(
             f"{url}: is a backup in a plain folder: name it without file:// in a command, or use another "
@@ -98,7 +98,7 @@ def _no_backups(url: str, *, exists: bool, writes: bool) -> TargetFailed:
 
 
 def _check_empty(url: str, names: Iterable[str]) -> None:
-    """An empty name stands for objects that are in no folder."""
+    """Refuse a place that holds other files. An empty name stands for objects that are in no folder."""
     if others := sorted(
         name for name in names if name not in _OWN_NAMES and not name.startswith(_SYSTEM_NAMES)
     ):
@@ -110,7 +110,10 @@ def _check_empty(url: str, names: Iterable[str]) -> None:
 
 
 def _prepare_folder(url: str, folder: Path) -> None:
-    """Only the last segment is created: a missing parent is a typing error, or a disk that is not mounted."""
+    """Create the folder of a new target, or check that it is empty.
+
+    Only the last segment is created: a missing parent is a typing error, or a disk that is not mounted.
+    """
     if is_present(folder):
         _check_empty(url, [entry.name for entry in folder.iterdir()])
     elif folder.parent.is_dir():

@@ -18,7 +18,10 @@ class _Terminated(BaseException):
 
 
 async def cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
-    """``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once."""
+    """Await ``work``, and cancel it on SIGTERM.
+
+    ``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once.
+    """
     loop = asyncio.get_running_loop()
     task = asyncio.current_task()
     is_terminated = False
@@ -42,7 +45,10 @@ async def cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
 
 @contextlib.contextmanager
 def ended_by_sigterm() -> Iterator[None]:
-    """After the cleanup, the parent sees the signal as the cause of the end."""
+    """End the process if SIGTERM has cancelled the block.
+
+    After the cleanup, the parent sees the signal as the cause of the end.
+    """
     try:
         yield
     except _Terminated:

@@ -59,7 +59,10 @@ def _size_with_log(database: Path) -> int:
 
 
 def remove_work_files(folder: Path) -> None:
-    """Journals are also removed, because SQLite would apply them to the next copy. Raises OSError."""
+    """Remove the files ``copy.*``.
+
+    Journals are also removed, because SQLite would apply them to the next copy. Raises OSError.
+    """
     for path in folder.glob("copy.*"):
         with contextlib.suppress(FileNotFoundError):
             for size in reversed(range(0, path.stat().st_size, FREED_AT_ONCE)):

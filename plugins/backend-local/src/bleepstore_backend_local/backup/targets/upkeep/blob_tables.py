@@ -24,7 +24,7 @@ _TABLES = """
 
 
 class BlobTables:
-    """The first three tables are in the record. The others last for one check.
+    """Runs SQL on the tables of a check. The first three are in the record, and the others are temporary.
 
     ``sizes``: the stored size that the last check saw. ``bad``: needed blobs that are missing or damaged.
     ``unread``: the last bytes of the names that are due, oldest first, each with the last name that was read.
@@ -43,6 +43,10 @@ class BlobTables:
         with self._database:
             self._database.executemany(statement, rows)
 
+    def run_for_names(self, statement: str, names: Iterable[bytes]) -> None:
+        """Run a statement with one parameter for each name, in one transaction."""
+        self.run_for_each(statement, ((name,) for name in names))
+
     def value(self, query: str, *values: object) -> Any:
         """The first value of the first row, or ``None``."""
         rows = self.run(f"{query} LIMIT 1", *values).fetchall()
@@ -59,7 +63,10 @@ class BlobTables:
 
 @contextlib.contextmanager
 def blob_tables(record: LocalRecord) -> Iterator[BlobTables]:
-    """Raises OSError, sqlite3.Error."""
+    """Create the tables for one check, and remove the temporary ones afterwards.
+
+    Raises OSError, sqlite3.Error.
+    """
     path = record.folder / "survey.db"
     path.unlink(missing_ok=True)
     path.touch(mode=0o600)

@@ -8,7 +8,7 @@ import sqlite3
 import tempfile
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
 
 from bleepstore.backups.recorded_runs import record_check
@@ -18,8 +18,9 @@ from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, print_error, print_outcome
 
 from bleepstore_backend_local.backup.folder import Contents, failures
+from bleepstore_backend_local.backup.targets.facts import Facts
 from bleepstore_backend_local.backup.targets.files import TargetFiles
-from bleepstore_backend_local.backup.targets.local_record import folder_for
+from bleepstore_backend_local.backup.targets.local_record import folder_for, recorded_facts
 from bleepstore_backend_local.backup.targets.opening import opened_target
 from bleepstore_backend_local.backup.targets.point_selection import (
     add_point_options,
@@ -30,7 +31,7 @@ from bleepstore_backend_local.backup.targets.points import listed_points, point_
 from bleepstore_backend_local.backup.targets.stray_files import stray_finding
 from bleepstore_backend_local.backup.targets.target_detection import UNDELETE
 from bleepstore_backend_local.backup.targets.upkeep.catalog import Catalog, Listing, as_ranges, check_key
-from bleepstore_backend_local.backup.targets.upkeep.known_files import lost_points, recorded_facts
+from bleepstore_backend_local.backup.targets.upkeep.known_files import lost_points
 from bleepstore_backend_local.backup.targets.upkeep.point_check import Findings, PointCheck
 from bleepstore_backend_local.backup.targets.upkeep.reported_files import INTACT, report_files
 from bleepstore_backend_local.backup.targets.upkeep.target_arguments import (
@@ -85,15 +86,15 @@ async def _check(options: Namespace, url: str, folder: Path) -> tuple[tuple[int,
     return result, [options.complete(text) for text in of_target if text]
 
 
-def _facts(options: Namespace, url: str) -> Mapping[str, str | int | None]:
+def _facts(options: Namespace, url: str) -> Facts:
     directory = directory_of(options)
     try:
-        return {} if directory is None else recorded_facts(folder_for(directory, url))
+        return Facts({}) if directory is None else recorded_facts(folder_for(directory, url))
     except (OSError, sqlite3.Error) as error:
         print_error(
             f"warning: {directory}: its record cannot be read, so lost backups are not noticed: {error}"
         )
-        return {}
+        return Facts({})
 
 
 def _loss(url: str, numbers: list[int]) -> str:
@@ -121,11 +122,14 @@ async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> 
         return point.number, f"{name}, cannot be restored.", findings
     if findings:
         return point.number, f"{name}, can be restored only in part.", findings
-    return point.number, f"{name}, can be restored. Read its database and {check.read}.", findings
+    return point.number, f"{name}, can be restored. Read its database and {check.amount_read}.", findings
 
 
 async def _unreadable(files: TargetFiles, options: Namespace) -> tuple[int, str, Findings] | None:
-    """A check reports an unreadable point as a finding, while a restore fails with an error."""
+    """The result for a chosen point whose description cannot be read, or else ``None``.
+
+    A check reports an unreadable point as a finding, while a restore fails with an error.
+    """
     listed = await listed_points(files)
     number = max(listed, default=0) if options.number is None else options.number
     if (

@@ -1,4 +1,16 @@
-"""Checks all points of a target, mends what it can, and finds out what may be deleted."""
+"""Checks all backups at a target, repairs what it can, and works out what may be deleted.
+
+The *target* is the place at a URL that holds the backups. One backup is a *point*. It needs a *base* (a full
+copy of the database) and its *blobs* (object data). A check compares the names and sizes of all these files.
+Reading them all each day would cost too much, so they are divided into 256 *shares*, which take turns.
+Suspect files are always read, and so are the newest point and its base if the download limit allows it.
+
+A bad blob is sent again from the store (``blob_check.py``). If that is not possible, the points that name it
+are *incomplete*. A point or base that cannot be read is *broken*, and cannot be repaired.
+
+This module deletes no file. Its caller deletes the points of ``choose_expired``, but none if a file is
+broken.
+"""
 
 from __future__ import annotations
 
@@ -20,32 +32,40 @@ from bleepstore_backend_local.backup.targets.upkeep.expiry import day_of, expire
 from bleepstore_backend_local.backup.targets.upkeep.needed_blobs import collect_needed, points_with
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 
+SHARES = len(ENDINGS)
+"""A blob or base is in the share of the last byte of its name, and a point in that of its number."""
 MAX_TRACED = 100_000
 """With this many bad blobs, all points count as incomplete."""
 MAX_NAMED = 12
-"""Maximum numbers and ranges of points that a finding names."""
+"""A finding names at most this many numbers and ranges of points."""
 
 
-def shares_since(checked: int | None, now: int, share: tuple[int, int]) -> list[int]:
-    """The shares of the files, out of 256, for the days since the last check. ``share``: a day's fraction.
+def shares_since(checked_at: int | None, now: int, daily_share: tuple[int, int]) -> list[int]:
+    """The shares that are due for the days since the last check. Times are milliseconds since 1970.
 
-    The date chooses them, so nodes need not agree on a position.
+    ``daily_share`` is the fraction of all files for one day. The date alone chooses the shares, so the nodes
+    of a cluster need not agree on a position.
     """
     today = now // DAY
-    count = len(ENDINGS)
-    last = today - 1 if checked is None or checked // DAY > today else checked // DAY
-    first, end = (day * count * share[0] // share[1] for day in (last, today))
-    return [at % count for at in range(first, min(end, first + count))]
+    last_day = today - 1  # if there was no check yet, or the clock was set back
+    if checked_at is not None and checked_at // DAY <= today:
+        last_day = checked_at // DAY
+
+    numerator, denominator = daily_share
+    start = last_day * SHARES * numerator // denominator
+    end = today * SHARES * numerator // denominator
+    end = min(end, start + SHARES)  # after a long pause, each share is due only once
+    return [position % SHARES for position in range(start, end)]
 
 
 def queue_blobs(tables: BlobTables, shares: Collection[int]) -> None:
-    """Make the blobs of these shares due. Those that are due already keep their place."""
-    endings = (bytes([share]) for share in shares)
-    tables.run_for_each("INSERT OR IGNORE INTO unread (ending) VALUES (?)", zip(endings))
+    """Queue the blobs of these shares for reading. A share that is already queued keeps its place."""
+    rows = ((bytes([share]),) for share in shares)
+    tables.run_for_each("INSERT OR IGNORE INTO unread (ending) VALUES (?)", rows)
 
 
 class DailyCheck:
-    """The methods raise TargetFailed."""
+    """One check and its results. The methods raise TargetFailed if the target as a whole fails."""
 
     def __init__(
         self, files: TargetFiles, tables: BlobTables, source: Source, reads: CheckReads, listing: Listing
@@ -55,119 +75,174 @@ class DailyCheck:
         self._reads = reads
         self._listing = listing
         self._sizes = listing.sizes
+        self._unreadable_numbers: Collection[int] = ()
         self.blobs = BlobCheck(files, tables, source, reads)
         self.points: Sequence[Point] = ()
+        """The points whose description can be read, oldest first."""
         self.broken: dict[str, str] = {}
         """The faults of points and bases, by the names of their files."""
         self.incomplete = set[int]()
         """The numbers of the points that name a bad blob."""
-        self._unreadable: Collection[int] = ()
 
     async def run(
-        self, shares: Collection[int], suspects: Collection[str], blobs: Iterable[bytes], seconds: float
+        self,
+        shares: Collection[int],
+        suspect_files: Collection[str],
+        suspect_blobs: Iterable[bytes],
+        seconds: float,
     ) -> None:
-        """``shares`` and ``suspects`` choose points and bases. ``blobs`` are read besides those due.
+        """Check the target, and repair its blobs.
 
-        ``seconds``: for how long it reads the blobs that are due.
+        It reads the suspects, the points and bases in ``shares``, and for ``seconds`` the queued blobs.
         """
         reads = self._reads
-        before = self._reads.used
-        self.points, unreadable = await Catalog.of(self._files, self._listing.points)
-        points = self.points
-        self._unreadable = unreadable.keys()
-        self.broken = {point_file(number): str(unreadable[number]) for number in sorted(unreadable)}
-        self.broken |= await collect_needed(self._files, self._tables, points)
-        reads.reserve(2 * (reads.used - before))  # the pruning reads them again, perhaps in a later check
-        await self.blobs.compare(blobs)
-        reads.keep_only(
-            lambda name: self.blobs.is_listed(name) if name.startswith(BLOBS) else name in self._sizes
-        )
-        await self._read_points_and_bases(shares, suspects)
-        unsent = (bytes.fromhex(name) for point in points for name in point.damaged if is_blob_name(name))
-        await self.blobs.read_and_mend(seconds, unsent)
+        used_before = reads.used
+        await self._read_descriptions()
+        self.broken |= await collect_needed(self._files, self._tables, self.points)
+        # The pruning repeats these reads, perhaps after another check on the same day.
+        reads.reserve(2 * (reads.used - used_before))
+
+        await self.blobs.compare(suspect_blobs)
+        reads.keep_only(self._is_listed)
+
+        # Points and bases use the download limit before the blobs, because a whole backup depends on each.
+        await self._read_points_and_bases(shares, suspect_files)
+        damaged_in_store = (name for point in self.points for name in point.damaged)
+        unsent = (bytes.fromhex(name) for name in damaged_in_store if is_blob_name(name))
+        await self.blobs.read_and_repair(seconds, unsent)
+
+        # The blobs of a broken file are unknown, so a bad blob that seems unneeded may still be needed.
         if not self.broken:
             self.blobs.forget_unneeded()
-        if len(bad := set(self.blobs.findings(MAX_TRACED))) == MAX_TRACED:
-            self.incomplete = {point.number for point in points}
-        elif bad:
-            self.incomplete = await points_with(self._files, points, bad)
+        await self._find_incomplete_points()
 
-    async def _read_points_and_bases(self, shares: Collection[int], suspects: Collection[str]) -> None:
-        points = self.points
-        reads = self._reads
-        count = len(ENDINGS)
-        odd = {*suspects, *(point.base_file for point in points if self._listing.fault_of_base(point))}
-        for name in odd.intersection(self._files_of(points)):
-            if fault := await reads.read_now(name, self._sizes[name]):
+    async def _read_descriptions(self) -> None:
+        self.points, unreadable = await Catalog.of(self._files, self._listing.points)
+        self._unreadable_numbers = unreadable.keys()
+        self.broken = {point_file(number): str(unreadable[number]) for number in sorted(unreadable)}
+
+    def _is_listed(self, name: str) -> bool:
+        if name.startswith(BLOBS):
+            return self.blobs.is_listed(name)
+        return name in self._sizes
+
+    async def _read_points_and_bases(self, shares: Collection[int], suspect_files: Collection[str]) -> None:
+        """Read the suspect files whatever the download limit is, and then the due ones up to that limit."""
+        suspects = set(suspect_files)
+        suspects.update(point.base_file for point in self.points if self._listing.fault_of_base(point))
+        for name in suspects.intersection(self._files_of(self.points)):
+            fault = await self._reads.read_now(name, self._sizes[name])
+            if fault:
                 self.broken[name] = fault
-        # The pruning needs the last point of each day, so it is read ahead of time.
-        last_ones = self._files_of([*{day_of(point): point for point in points}.values()])
-        due = [name for name in last_ones if reads.is_limited and name not in reads.proven]
-        due += [name for name in self._files_of(points[-1:]) if reads.fits(4 * self._sizes[name])]
-        due += [point.file for point in points if point.number % count in shares]
-        due += [name for name in self._listing.bases if int(name[-2:], 16) in shares]
-        used = set(self._files_of(points))
-        faults = await reads.read_in_turn(name for name in due if name in used and name not in odd)
-        self.broken |= faults
 
-    def _files_of(self, points: Sequence[Point]) -> list[str]:
-        """The files of the points that are listed, and not known to be broken."""
+        unread = set(self._files_of(self.points)) - suspects
+        due = [name for name in self._due_files(shares) if name in unread]
+        self.broken |= await self._reads.read_in_turn(due)
+
+    def _due_files(self, shares: Collection[int]) -> list[str]:
+        """The points and bases to read today, the most urgent first."""
+        reads = self._reads
+        due = []
+        if reads.is_limited:
+            # The last point of a day must be read before the others are deleted. Reading it ahead of time
+            # keeps that within the limit.
+            last_of_day = {day_of(point): point for point in self.points}
+            due += [name for name in self._files_of(last_of_day.values()) if name not in reads.proven]
+
+        # The newest point and its base are read daily if each takes less than a quarter of what is left.
+        newest_files = self._files_of(self.points[-1:])
+        due += [name for name in newest_files if reads.fits(4 * self._sizes[name])]
+
+        due += [point.file for point in self.points if point.number % SHARES in shares]
+        due += [name for name in self._listing.bases if _share_of_base(name) in shares]
+        return due
+
+    def _files_of(self, points: Iterable[Point]) -> list[str]:
+        """The files of these points and of their bases that are listed, and not known to be broken."""
         names = dict.fromkeys(name for point in points for name in (point.file, point.base_file))
         return [name for name in names if name in self._sizes and name not in self.broken]
 
+    async def _find_incomplete_points(self) -> None:
+        bad_blobs = set(self.blobs.findings(MAX_TRACED))
+        if len(bad_blobs) == MAX_TRACED:
+            self.incomplete = {point.number for point in self.points}
+        elif bad_blobs:
+            self.incomplete = await points_with(self._files, self.points, bad_blobs)
+
+    def is_broken(self, point: Point) -> bool:
+        return point.file in self.broken or point.base_file in self.broken
+
     @property
     def summary(self) -> str:
-        """What was checked, for ``status``."""
-        count, size = self._tables.run("SELECT count(*), total(size) FROM listed").fetchone()
-        files, size = counted(count + len(self._sizes), "file"), int(size) + sum(self._sizes.values())
+        """What was checked, for ``bleepstore status``."""
+        blob_count, blob_bytes = self._tables.run("SELECT count(*), total(size) FROM listed").fetchone()
+        files = counted(blob_count + len(self._sizes), "file")
+        size = format_bytes(int(blob_bytes) + sum(self._sizes.values()))
         read = format_bytes(self._reads.used)
-        return f"compared the names and sizes of {files} ({format_bytes(size)}), and read {read} that day"
+        return f"compared the names and sizes of {files} ({size}), and read {read} that day"
 
     async def choose_expired(self) -> tuple[list[Point], list[Point]]:
-        """The expired points and the others, whose blobs the table ``needed`` then has.
+        """Return the expired points and the kept ones. The table ``needed`` then has the kept ones' blobs.
 
-        A point that takes the place of others of its day is read whole, so ``broken`` may grow.
+        This reads files, so the caller must look at ``broken`` again before it deletes anything.
         """
-        old = expired(self.points, self.incomplete)
-        numbers = {point.number for point in old}
-        days = set(map(day_of, old))
-        kept = [point for point in self.points if point.number not in numbers]
-        if old:
+        expired_points = expired(self.points, self.incomplete)
+        expired_numbers = {point.number for point in expired_points}
+        kept = [point for point in self.points if point.number not in expired_numbers]
+        if expired_points:
             self.broken |= await collect_needed(self._files, self._tables, kept)
-        for name in self._files_of([point for point in kept if day_of(point) in days]):
-            if fault := await self._reads.prove(name, self._sizes[name]):
+
+        # A point that stays in place of others of its day is read whole. Otherwise intact points could be
+        # deleted in favor of a damaged one.
+        affected_days = {day_of(point) for point in expired_points}
+        replacements = [point for point in kept if day_of(point) in affected_days]
+        for name in self._files_of(replacements):
+            fault = await self._reads.prove(name, self._sizes[name])
+            if fault:
                 self.broken[name] = fault
-        return old, kept
+        return expired_points, kept
 
     def note_deleted(self, points: Sequence[Point]) -> None:
-        """Call this if all points of :meth:`choose_expired` are deleted."""
+        """Drop the findings that concerned only the expired points. Call it only if all were deleted."""
         self.incomplete -= {point.number for point in points}
         self.blobs.forget_unneeded()
 
     def findings(self, lost: Collection[int]) -> list[str]:
-        """Sentences about what is not mended. ``lost``: the numbers of the points whose files are missing."""
+        """Describe the unrepaired faults and their remedies. ``lost`` has the numbers of missing points."""
         url = shlex.quote(self._files.url)
         sentences = []
-        if faults := [*self.broken.values(), *(f"{point_file(n)} is missing" for n in sorted(lost))]:
-            hit = [one.number for one in self.points if self.broken.keys() & {one.file, one.base_file}]
-            numbers = [*as_ranges([*hit, *self._unreadable]), *as_ranges(lost)][:MAX_NAMED]
+
+        faults = list(self.broken.values())
+        faults += [f"{point_file(number)} is missing" for number in sorted(lost)]
+        if faults:
+            broken_numbers = [point.number for point in self.points if self.is_broken(point)]
+            broken_numbers += self._unreadable_numbers
+            ranges = as_ranges(broken_numbers) + as_ranges(lost)
             sentences.append(
                 f"{_first_of(faults[0], len(faults))}, so no old backups are deleted. Put it back, or give "
-                f"up its backups with `bleepstore backups remove {url} {' '.join(numbers)}`."
+                f"up its backups with `bleepstore backups remove {url} {' '.join(ranges[:MAX_NAMED])}`."
             )
-        if spoilt := self.blobs.spoilt:
+
+        spoilt = self.blobs.spoilt
+        if spoilt:
             sentences.append(
                 f"{_first_of(spoilt[0], len(spoilt))} right after it was sent again, so the target does not "
                 "store files correctly. Repair it, or use another one."
             )
-        elif self.incomplete and (example := self.blobs.findings(1)):
+        elif self.incomplete and (examples := self.blobs.findings(limit=1)):
+            (example,) = examples.values()
             count = self._tables.value("SELECT count(*) FROM bad")
             sentences.append(
-                f"{_first_of(example.popitem()[1], count)}, and the store has no intact copy. This hits "
+                f"{_first_of(example, count)}, and the store has no intact copy. This hits "
                 f"{counted(len(self.incomplete), 'backup')}: `bleepstore backups check {url} --number "
                 f"{max(self.incomplete)}` names the objects."
             )
         return sentences
+
+
+def _share_of_base(name: str) -> int:
+    last_hex_digits = name[-2:]
+    return int(last_hex_digits, 16)
 
 
 def _first_of(fault: str, count: int) -> str:

@@ -33,7 +33,10 @@ class KeyFindings(NamedTuple):
     notes: list[str]
 
     def judge(self, name: str, loss: str, *, is_saved: bool, fits: bool, own_fits: bool) -> None:
-        """A backup may leave its keys out on purpose. So only a saved key that does not fit is a fault."""
+        """Add a note or a fault about one key.
+
+        A backup may leave its keys out on purpose. So only a saved key that does not fit is a fault.
+        """
         if fits:
             self.notes.append(f"It has {name}, which fits.")
             return
@@ -45,7 +48,10 @@ class KeyFindings(NamedTuple):
 
 
 async def check_keys(point: Point, database: Path, blobs: StorageBackend, settings: Settings) -> KeyFindings:
-    """It writes the key of the users into the folder of ``database``. Raises OSError, sqlite3.Error."""
+    """Check whether the keys in a point fit its database.
+
+    It writes the key of the users into the folder of ``database``. Raises OSError, sqlite3.Error.
+    """
     found = KeyFindings([], [])
     users = database.with_name("users.key")
     write_file(users, saved_secret(point, KEY_FILE))

@@ -1,4 +1,15 @@
-"""Reads everything that the restore of one point would read, and names what is missing or damaged."""
+"""Reads everything that the restore of one backup would read, for ``bleepstore backups check``.
+
+A backup is called a *point*, and is kept at a *target*. The check has three steps:
+
+1. Rebuild the database in a temporary folder, from the point and its *base* (an earlier full copy), and check
+   it. A fault here is fatal: the point cannot be restored, and the check ends.
+2. Read each *blob* (the data of an object) that the database names or contains. A fault here loses only the
+   objects with that blob, and the check names them.
+3. Check that the keys in the point fit its users and its encrypted objects.
+
+It only reports. Nothing at the target is repaired or deleted.
+"""
 
 from __future__ import annotations
 
@@ -28,118 +39,141 @@ from bleepstore_backend_local.backup.targets.upkeep.key_check import check_keys
 
 @dataclass(slots=True, kw_only=True)
 class Findings:
-    """It is true if a restore would fail or lose something."""
+    """The result of a check. It is true if a restore would fail or lose something."""
 
     files: dict[str, str] = field(default_factory=dict)
     """The faults of the files of the target, by their names."""
     objects: list[tuple[Holder, str]] = field(default_factory=list)
+    """The objects and unfinished uploads that cannot be restored, each with its fault."""
     others: list[str] = field(default_factory=list)
+    """All other faults, such as those of the database or the keys."""
     notes: list[str] = field(default_factory=list)
-    """Facts that are not faults."""
+    """Remarks that are not faults."""
     is_fatal: bool = False
+    """Whether the point cannot be restored at all."""
 
     def __bool__(self) -> bool:
         return bool(self.files or self.objects or self.others)
 
     def lines(self) -> Iterator[str]:
+        """Yield a line for each fault. A file is left out if the line of an object has its fault."""
         for holder, fault in self.objects:
-            version = f" (version {holder.version})" if holder.version not in (None, "", "null") else ""
-            which = " (unfinished upload)" if holder.upload else version
-            yield f"{holder.bucket}/{holder.key}{which}: {fault}"
+            yield f"{_describe_object(holder)}: {fault}"
+
         shown = {fault for _, fault in self.objects}
         yield from (fault for fault in self.files.values() if fault not in shown)
         yield from self.others
 
 
+def _describe_object(holder: Holder) -> str:
+    path = f"{holder.bucket}/{holder.key}"
+    if holder.upload:
+        return f"{path} (unfinished upload)"
+    if holder.version not in (None, "", "null"):
+        return f"{path} (version {holder.version})"
+    return path
+
+
 class PointCheck:
-    """Raises TargetFailed, and the errors of ``failures``."""
+    """The check of one point. It needs an empty ``folder`` for its work files."""
 
     def __init__(self, files: TargetFiles, point: Point, folder: Path) -> None:
-        """``folder``: an empty one for the database."""
         self._files = files
         self._point = point
         self._folder = folder
         self._database = folder / DATABASE
         self._findings = Findings()
-        self._faults = dict[str, str]()
-        self._blobs = self._bytes = self._all_bytes = 0
+        self._blob_faults: dict[str, str] = {}
+        self._checked_blobs = 0
+        self._checked_bytes = 0
+        self._total_bytes = 0
 
     @property
-    def read(self) -> str:
-        return f"{counted(self._blobs, 'file')} ({format_bytes(self._bytes)})"
+    def amount_read(self) -> str:
+        return f"{counted(self._checked_blobs, 'file')} ({format_bytes(self._checked_bytes)})"
 
     def progress(self) -> str:
-        if not self._all_bytes:
+        if not self._total_bytes:
             return f"checking the database of backup {self._point.number}"
-        return f"{format_bar(self._bytes, self._all_bytes)} {self.read} of {format_bytes(self._all_bytes)}"
+        bar = format_bar(self._checked_bytes, self._total_bytes)
+        return f"{bar} {self.amount_read} of {format_bytes(self._total_bytes)}"
 
     async def run(self, settings: Settings) -> Findings:
+        """Check the point. Only missing or invalid data is a finding.
+
+        Raises TargetFailed if the whole target fails, and the errors that ``folder.failures`` translates.
+        """
         findings = self._findings
         scan = Scan(self._database)
         await self._check_database()
         if findings:
             findings.is_fatal = True
             return findings
+
         if self._point.metadata_only:
             findings.notes.append("It has only metadata. The data of its objects was not checked.")
         else:
             await self._check_blobs(scan)
         async for inline in scan.inline_blobs(ENDINGS):
             if not inline.whole:
-                self._faults[inline.name] = "its bytes in the database were damaged in the store"
-        names = [*self._faults]
-        for at in range(0, len(names), LOOKUP_BATCH):
-            findings.objects += [
-                (one, self._faults[one.blob]) for one in await scan.holders(names[at:][:LOOKUP_BATCH])
-            ]
-        named = {*findings.files.values(), *(fault for _, fault in findings.objects)}
-        findings.others += sorted({*self._faults.values()} - named)
-        report = await check_keys(self._point, self._database, SavedBlobs(self._files), settings)
-        findings.others += report.faults
-        findings.notes += report.notes
+                self._blob_faults[inline.name] = "its bytes in the database were damaged in the store"
+        await self._find_damaged_objects(scan)
+
+        key_findings = await check_keys(self._point, self._database, SavedBlobs(self._files), settings)
+        findings.others += key_findings.faults
+        findings.notes += key_findings.notes
         return findings
 
     async def _check_database(self) -> None:
-        point = self._point
-        findings = self._findings
         try:
-            await rebuild(self._files, point, self._database)
+            await rebuild(self._files, self._point, self._database)
         except FILE_FAULTS as fault:
-            for name in (point.base_file, point.file):
-                if text := await self._fault_of(name):
-                    findings.files[name] = text
-            findings.files = findings.files or {point.file: str(fault)}
+            await self._find_broken_files(str(fault))
             return
+
         try:
             check_schema(self._database)
-            if (damage := await asyncio.to_thread(first_damage, self._database)) is not None:
-                findings.others.append(f"The database is damaged: {damage}")
-            elif not point.metadata_only:
+            damage = await asyncio.to_thread(first_damage, self._database)
+            if damage is not None:
+                self._findings.others.append(f"The database is damaged: {damage}")
+            elif not self._point.metadata_only:
                 check_names(self._database)
         except (CommandFailed, MetadataFailed) as error:
-            findings.others.append(str(error).replace(f"{self._database}:", "The database"))
+            # The temporary path would mean nothing to the operator.
+            self._findings.others.append(str(error).replace(f"{self._database}:", "The database"))
 
-    async def _fault_of(self, name: str) -> str:
-        try:
-            async for _ in self._files.read(name):
-                pass
-        except FILE_FAULTS as fault:
-            return str(fault)
-        return ""
+    async def _find_broken_files(self, rebuild_fault: str) -> None:
+        """Find out whether the base, the point or both are the reason for a failed rebuild."""
+        faults = self._findings.files
+        for name in (self._point.base_file, self._point.file):
+            try:
+                async for _ in self._files.read(name):
+                    pass  # reading verifies each block
+            except FILE_FAULTS as fault:
+                faults[name] = str(fault)
+
+        if not faults:
+            # Each file can be read, but together they do not give the saved database.
+            faults[self._point.file] = rebuild_fault
 
     async def _check_blobs(self, scan: Scan) -> None:
-        """The names go through a table, because many objects can share one blob."""
+        """Read each blob of the database from the target."""
+        # Many objects can share one blob. A table removes the duplicates without holding all names in memory.
         with contextlib.closing(connect(self._folder / "blobs.db", read_only=False)) as table:
             table.executescript(
                 "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; "
                 "CREATE TABLE blobs (name, size, PRIMARY KEY (name, size)) WITHOUT ROWID; BEGIN"
             )
             async for blob in scan.blobs(ENDINGS):
-                if fault := fault_of_row(blob):
-                    self._faults[str(blob.name)] = fault
+                fault = fault_of_row(blob)
+                if fault:
+                    self._blob_faults[str(blob.name)] = fault
                 else:
                     table.execute("INSERT OR IGNORE INTO blobs VALUES (?, ?)", (blob.name, blob.size))
-            self._all_bytes = int(table.execute("SELECT total(size) FROM blobs").fetchone()[0])
+
+            (total_bytes,) = table.execute("SELECT total(size) FROM blobs").fetchone()
+            self._total_bytes = int(total_bytes)
+
             rows = table.execute("SELECT name, size FROM blobs")
             while batch := rows.fetchmany(BATCH):
                 await self._read_blobs([Blob(name=name, size=size) for name, size in batch])
@@ -149,19 +183,37 @@ class PointCheck:
         unsent = set(self._point.damaged)
 
         async def read(blob: Blob) -> None:
-            left = blob.size
+            unread_bytes = blob.size
             try:
                 reader = await saved.open(blob)
                 try:
                     async for piece in reader:
-                        self._bytes, left = self._bytes + len(piece), left - len(piece)
+                        self._checked_bytes += len(piece)
+                        unread_bytes -= len(piece)
                 finally:
                     await reader.close()
             except FILE_FAULTS as fault:
-                if blob.name in unsent:
-                    self._faults[blob.name] = "it was damaged or missing in the store, and was not saved"
+                if blob.name in unsent:  # this is not a fault of the target
+                    self._blob_faults[blob.name] = "it was damaged or missing in the store, and was not saved"
                 else:
-                    self._faults[blob.name] = self._findings.files[blob_file(blob.name)] = str(fault)
-            self._blobs, self._bytes = self._blobs + 1, self._bytes + left
+                    self._blob_faults[blob.name] = str(fault)
+                    self._findings.files[blob_file(blob.name)] = str(fault)
+
+            self._checked_blobs += 1
+            self._checked_bytes += unread_bytes  # so the progress bar reaches its end despite a fault
 
         await in_groups(read, blobs)
+
+    async def _find_damaged_objects(self, scan: Scan) -> None:
+        """Add the objects that use the bad blobs to the findings."""
+        findings = self._findings
+        names = list(self._blob_faults)
+        for start in range(0, len(names), LOOKUP_BATCH):
+            holders = await scan.holders(names[start : start + LOOKUP_BATCH])
+            findings.objects += [(holder, self._blob_faults[holder.blob]) for holder in holders]
+
+        # A fault that belongs to no file and no object must still be reported.
+        unreported = set(self._blob_faults.values())
+        unreported -= set(findings.files.values())
+        unreported -= {fault for _, fault in findings.objects}
+        findings.others += sorted(unreported)

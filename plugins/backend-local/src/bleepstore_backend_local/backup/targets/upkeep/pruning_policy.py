@@ -1,6 +1,12 @@
-"""Decides whether a target is pruned, and up to which time. It reads no clock and no file.
+"""Decides whether anything may be deleted at a backup target. It reads no clock and no file.
 
-``expiry`` chooses the points to delete. ``pruning`` selects the unused files, and deletes both.
+A *run* makes one backup, called a *point*. A point needs a *base* (a full copy of the database) and its
+*blobs* (object data). To *prune* is to delete the expired points, and the files that no other point names.
+
+Pruning is allowed after a run has made the newest point, or has failed because the target is full. Any single
+:class:`Reason` forbids it altogether. Even if it is allowed, unused files of the last day stay.
+
+``expiry.py`` chooses the points to delete. ``pruning.py`` selects the unused files, and deletes both.
 """
 
 from __future__ import annotations
@@ -24,6 +30,7 @@ class TargetState:
     point_times: Mapping[int, int]
     """When each listed point was written, by the target's clock."""
     local_time: int
+    """The present time by this node's clock."""
     is_unchanged: bool = False
     """The run has written no point, because the store has not changed."""
     is_full: bool = False
@@ -31,10 +38,15 @@ class TargetState:
     is_own: bool = True
     """This copy of the store has made the point ``number``."""
     broken_files: Collection[str] = ()
+    """The points and bases that cannot be read."""
     lost_points: Collection[int] = ()
+    """The points that have vanished, although they had not expired and were not removed."""
     stray_files: Collection[str] = ()
+    """The unknown files among the points and bases."""
     spoilt_blobs: Collection[str] = ()
+    """The faults of the blobs that were bad again right after they were sent again."""
     incomplete_points: Collection[int] = ()
+    """The points that name a blob which is missing or damaged at the target, and could not be repaired."""
 
 
 class Reason(Enum):
@@ -58,10 +70,13 @@ class Prune:
 
 @dataclass(frozen=True, slots=True)
 class KeepAll:
+    """Delete nothing."""
+
     reasons: frozenset[Reason]
 
 
 def decide_pruning(state: TargetState) -> Prune | KeepAll:
+    """Return the time before which unused files may be deleted, or all reasons to delete nothing."""
     is_newest = state.number == max(state.point_times, default=0)
     conditions = {
         Reason.UNCHANGED: state.is_unchanged,
@@ -75,8 +90,9 @@ def decide_pruning(state: TargetState) -> Prune | KeepAll:
     reasons = frozenset(reason for reason, applies in conditions.items() if applies)
     if reasons:
         return KeepAll(reasons)
+
     if state.is_full:
-        # No new file shows the target's time.
+        # No new point shows the target's present time, so the local clock must do.
         return Prune(before=state.local_time - GRACE)
     # The files have the times of the target's clock, and the local one may be wrong.
     return Prune(before=state.point_times[state.number] - GRACE)
@@ -84,4 +100,6 @@ def decide_pruning(state: TargetState) -> Prune | KeepAll:
 
 def is_attempt(decision: Prune | KeepAll) -> bool:
     """Whether the run counts as the day's attempt to prune. It does, even if a fault stops the pruning."""
-    return isinstance(decision, Prune) or decision.reasons.isdisjoint({Reason.UNCHANGED, Reason.OTHER_WRITER})
+    if isinstance(decision, Prune):
+        return True
+    return decision.reasons.isdisjoint({Reason.UNCHANGED, Reason.OTHER_WRITER})

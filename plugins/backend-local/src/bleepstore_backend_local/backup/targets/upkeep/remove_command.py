@@ -70,7 +70,10 @@ def run(options: Namespace) -> int:
 
 
 async def _remove(options: Namespace, url: str) -> tuple[list[int], list[int], list[str]]:
-    """Returns all chosen numbers, those that had no file, and the names of the chosen stray files."""
+    """Delete the chosen points and stray files.
+
+    Returns all chosen numbers, those that had no file, and the names of the chosen stray files.
+    """
     async with opened_target(options, url, writes=True) as files:
         listing = await Listing.of(files)
         listed, catalog = listing.points, await Catalog.of(files, listing.points)
@@ -114,7 +117,10 @@ async def _delete_stray(files: TargetFiles, name: str) -> None:
 
 
 async def _chosen(files: TargetFiles, words: Sequence[str], listed: Collection[int]) -> list[int]:
-    """A number or a range without any listed point names lost points. Raises CommandFailed."""
+    """The numbers of the points that the arguments name.
+
+    A number or a range without any listed point names lost points. Raises CommandFailed.
+    """
     numbers = set[int]()
     for word in words:
         first, _, last = word.partition("-")

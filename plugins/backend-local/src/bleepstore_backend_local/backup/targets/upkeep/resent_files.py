@@ -14,14 +14,23 @@ _DAMAGED = "a failing disk at the target, or a program that changes its files"
 
 
 def note_resent(record: LocalRecord, now: int, count: int, example: str) -> str:
-    """``example``: the fault of one file. Returns sentences for the output of the run."""
+    """Record that files were sent again, and return sentences for the output of the run.
+
+    ``example`` is the fault of one file.
+    """
     cause = _MISSING if example.endswith("is missing") else _DAMAGED
     text = f"Sent {counted(count, 'bad file')} again: {example}. The likely cause is {cause}."
-    record.note(resent=f"{text} That was at {format_time(now)}.", resent_at=now)
+    with record.transaction():
+        record.facts.resent = f"{text} That was at {format_time(now)}."
+        record.facts.resent_at = now
     return text
 
 
 def forget_resent(record: LocalRecord, now: int, *, is_confirmed: bool) -> None:
-    """``is_confirmed``: the operator has checked the newest backup since then, and it was intact."""
-    if is_confirmed or abs(now - int(record.fact("resent_at") or 0)) >= QUIET:
-        record.note(resent=None)
+    """End the warning after a quiet time, or at once if ``is_confirmed``.
+
+    That means that the operator has checked the newest backup since then, and it was intact.
+    """
+    resent_at = record.facts.resent_at or 0
+    if is_confirmed or abs(now - resent_at) >= QUIET:
+        record.facts.resent = None

@@ -27,7 +27,10 @@ def add_target_arguments(parser: ArgumentParser) -> None:
 
 
 def arrange(options: Namespace, words: Sequence[str | None]) -> None:
-    """Both arguments are optional, so only their form tells them apart. Raises CommandFailed."""
+    """Set ``options.directory`` and ``options.url``.
+
+    Both arguments are optional, so only their form tells them apart. Raises CommandFailed.
+    """
     urls = [word for word in words if word and "://" in word]
     folders = [word for word in words if word and "://" not in word]
     if urls[1:] or not all(map(is_url, urls)):
@@ -44,11 +47,12 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
             f"{folders[-1]}: is neither a URL, a data directory, nor one of the actions list, find, get, "
             "check and remove"
         )
-    options.directory, options.url = next(iter(folders), None), next(iter(urls), None)
+    options.directory = next(iter(folders), None)
+    options.url = next(iter(urls), None)
 
 
 def plain_backup_refusal(folder: Path, remedy: str) -> CommandFailed:
-    """``remedy`` is left out if the backup has no objects."""
+    """The error for a backup in a plain folder. ``remedy`` is left out if the backup has no objects."""
     if not is_present(folder / OBJECTS):
         remedy = "It has only metadata, so it has no files to check or to bring back"
     return CommandFailed(
@@ -64,7 +68,10 @@ def directory_of(options: Namespace) -> Path | None:
 
 
 def url_of(options: Namespace) -> str:
-    """Raises CommandFailed."""
+    """The URL from the arguments, else from ``backup.to``, else that of the last backup.
+
+    Raises CommandFailed.
+    """
     if url := options.url or section_of(options).to:
         return str(url).rstrip("/")
     directory = directory_of(options)
