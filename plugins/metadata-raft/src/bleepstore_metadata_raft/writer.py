@@ -5,8 +5,8 @@ an entry is to send it to the log. A node is *in service* while it keeps up with
 *barrier* is a command that changes nothing: its caller only waits until this node is up to date.
 
 1. ``submit`` queues a command as a *job*.
-2. The waiting jobs form an entry. If another entry is under way, NEXT_ENTRY_COMMANDS jobs must wait first. Up
-   to MAX_ENTRIES entries are proposed at once.
+2. The waiting jobs form an entry. If another entry is under way, they do so only once there are
+   NEXT_ENTRY_COMMANDS of them. Up to MAX_ENTRIES entries are proposed at once.
 3. The entry is proposed repeatedly until the log has it. If the log contains a later entry of this node
    first, all nodes skip the earlier one, and its commands are proposed again under a new number. So no
    command is applied twice.
@@ -16,10 +16,12 @@ an entry is to send it to the log. A node is *in service* while it keeps up with
 
 ``submit`` refuses a command if this node has stopped, if its clock is wrong, if it is out of service and
 lags, if the log has been silent for too long, if the members do not agree on the command's feature level, or
-if the disk is full and the command needs space. Once a command is in the log, it must be applied. If that
-fails, the node stops and logs the reason.
+if the disk is full and the command needs space. ``CommandQueue`` also refuses it if the queue is full, or if
+it arrives too late from another process. Once a command is in the log, it must be applied. If that fails, the
+node stops and logs the reason.
 
-A command that times out gets an error and is not proposed again, but the log may already contain it.
+A command that times out gets an error. If it is already in an entry, it may still be applied: the log may
+have the entry, and this node keeps proposing it until all of its commands have timed out.
 """
 
 from __future__ import annotations
@@ -105,6 +107,7 @@ class LogWriter(CommandQueue):
     """Proposes the commands of this node, and applies the commands of all nodes."""
 
     standstill = NO_QUORUM
+    """The error message of commands that time out."""
 
     def __init__(
         self,
@@ -168,7 +171,7 @@ class LogWriter(CommandQueue):
         self.holds = self._messages.holds
 
         async def free_disk_space() -> None:
-            reserve.give()
+            reserve.give()  # deletes the file that reserves disk space
             await asyncio.to_thread(empty_log)
 
         self.follower = Follower(
@@ -285,7 +288,7 @@ class LogWriter(CommandQueue):
                 raise MetadataBusy(self.clocks.fault)
             if not self.service.accepts_writes(clock()):
                 raise MetadataBusy("this node is out of service, and its metadata may be old")
-            if self.refusal is not None and self._messages.is_full:
+            if self.refusal is not None and self._messages.is_full:  # the log reports a full disk
                 raise MetadataFull(self.refusal)
 
         # Nodes of an older release would stop at an entry that they cannot read.
@@ -295,6 +298,7 @@ class LogWriter(CommandQueue):
         if self.replica.level < CLIENT_LEVEL and self._event_clients.must_wait(bare):
             return asyncio.ensure_future(self._submit_with_client(command))
 
+        # ``keep`` creates the file that reserves disk space, and returns False if it does not fit.
         is_disk_full = not self._reserve.kept and not self._reserve.keep()
         if is_disk_full:
             return asyncio.ensure_future(self._submit_on_full_disk(command, bare, submitted))
@@ -389,7 +393,7 @@ class LogWriter(CommandQueue):
     def give_up(self, before: float) -> None:
         """Answer commands that were submitted before that time with an error.
 
-        They are not proposed again, because their clients would no longer expect them to succeed.
+        An entry is no longer proposed once all its commands have timed out. It could replace newer writes.
         """
         super().give_up(before)
         for number, proposal in list(self._proposals.items()):
@@ -420,8 +424,8 @@ class LogWriter(CommandQueue):
         self._tick()
 
     def database_replaced(self) -> None:
-        # A copy may contain commands of this node, but it does not contain their results.
         """Give up all waiting commands, and continue at the index of the new database."""
+        # A copy may contain commands of this node, but it does not contain their results.
         self.give_up(time.monotonic())
         self.service.database_replaced(self.replica.index, clock())
 
@@ -578,7 +582,7 @@ class LogWriter(CommandQueue):
     def _end_return_delay(self) -> None:
         """Stop waiting for the clients that were answered, and propose the commands that have arrived."""
         self._expected_commands = 0
-        if not self._called:
+        if not self._called:  # otherwise ``_next`` is already scheduled
             self._next()
 
     async def _tick_regularly(self) -> None:

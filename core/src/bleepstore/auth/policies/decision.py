@@ -103,6 +103,7 @@ async def decide(access: Access) -> Decision:
     """Return ALLOW, DENY for an explicit deny, or ABSTAIN if nothing allows it. Sets ``access.rule``."""
     decision = await vote(access)
     identity = access.identity
+    # For an account itself or an anonymous client, the vote is final unless there are limits.
     if identity.user is None and not identity.limits:
         return decision
 
@@ -193,7 +194,7 @@ def _action(access: Access) -> str:
 
 
 def implied_request(x: Exchange, operation: str) -> Exchange:
-    """A copy of ``x`` for asking about an ``operation`` that it implies, as an undo implies copies."""
+    """A copy of ``x`` for asking about an ``operation`` that it implies, such as CopyObject in a move."""
     implied = copy(x)
     implied.operation = replace(x.operation, name=operation)
 

@@ -56,10 +56,11 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     owner, acl, tags, lock = await _requested_properties(x)
     is_replica = REPLICA in x.headers
     if is_replica:
-        await reject_existing_replica(x)
+        await reject_existing_replica(x)  # if the key already has a version with this id
 
     received = await x.services.objects.receive(x.body, NewObject(bucket, x.key, attributes, customer_key))
     if content_range:
+        # The size may have been unknown until now. A refusal discards the data.
         await check_received_range(content_range, received)
 
     # A body can take hours. If a user or a bucket has changed in that time, authorize again, or a revoked
@@ -92,6 +93,7 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
         origin=event_origin(x),
     )
     if is_replica:
+        # A replica is always authorized again, including the permission to replicate.
         replica, source_etag = await authorize_received(x, received, lambda: requested_replica(x))
         command.replica = replica
         if source_etag:

@@ -12,8 +12,8 @@ raises DamagedRow and the command is rolled back, because a wrong count could de
 #   list     The spans of an upload or of a multipart object (table `segments`), and its parts (table
 #            `parts`). The argument `segments` is the number of a list. A version has one blob or a list.
 #   seq      The sequence number of the running command. A new list gets it as its number.
-#   token    Only blobs of *native layout* have one. There the backend, such as a cloud, stores each object
-#            under its own key.
+#   token    The backend's ETag or generation of a blob. Only blobs of *native layout* have one. There the
+#            backend, such as a cloud, stores each object under its own key.
 #
 # A blob with one reference has no row in `blobs`. Sharing it creates a row with the number of references,
 # and releasing it down to one reference deletes the row. The last release records the blob as garbage, with
@@ -25,6 +25,8 @@ raises DamagedRow and the command is rolled back, because a wrong count could de
 #   backend, and a part is deleted with its upload.
 #
 # `check` compares rows with their checksums, which the SQL calls `seal`. The table `T_seals` has those of T.
+# `fits` compares a row that was already read. Triggers check the rows that a statement updates or deletes.
+# In the SQL, `+column` keeps SQLite from using an index for that comparison.
 
 from __future__ import annotations
 
@@ -126,7 +128,7 @@ def spans(
 
 
 def segment_spans(connection: sqlite3.Connection, segments: int, start: int, end: int) -> list[Span]:
-    """The spans of a finished list that cover bytes ``start`` to ``end``, clipped to them."""
+    """The spans of a finished list that cover bytes ``start`` to ``end`` (exclusive), clipped to them."""
     if end <= start:
         return []
 
@@ -172,7 +174,7 @@ def add_segments(
 
 
 def copy_list(connection: sqlite3.Connection, segments: int, copy: int) -> None:
-    """Copy a finished list with its parts, and add a reference to each of its blobs."""
+    """Copy a finished list with its parts, and add one blob reference for each of its spans."""
     # Check first: the copy of a damaged row would get a valid checksum.
     for table in LIST_COLUMNS:
         check(connection, table, segments)

@@ -8,7 +8,8 @@ knows the same list of members.
 This node deletes its copy if the holders have not changed since it began to ask, and each holder
 
 - has promised its copy,
-- or is full, and a substitute that comes before this node in the order has promised a copy in its place.
+- or has no space for the blob, and a better substitute than this node has promised a copy in its place.
+  Substitutes are ranked by that order, adjusted for zones and drained nodes (``copies.preferred``).
 
 So the copy stays if a holder is out of service, does not answer, or has space and still lacks the file. In
 the last case the holder is asked to fetch it. A later round of ``repair`` tries again.
@@ -95,7 +96,7 @@ class SurplusDeletion:
     async def _ask_holder(self, member: Member) -> None:
         """Ask a member for the blobs of which it is a holder, and record which copies must wait for it."""
         expected = [blob for blob in self._blobs if member.id in self._placement.holders(blob.name)]
-        if self._backend.membership.has_left(member.id):
+        if self._backend.membership.has_left(member.id):  # it is out of service, but still a member
             # Even if it answers, ``healing`` would send the deleted copies again.
             self._with_absent_holder.update(blob.name for blob in expected)
             return
@@ -108,7 +109,8 @@ class SurplusDeletion:
             await peer_space.ask((member,))
             lacking = [blob for blob in lacking if peer_space.fits(member, blob.size)]
 
-            # A drained node also needs the round of a full holder, which creates substitutes elsewhere.
+            # Ask the holder for a round of ``repair``, which fetches the blobs. If this node is drained, it
+            # also asks a full holder, whose round creates substitutes elsewhere.
             if lacking or self._copies.is_leaving:
                 with contextlib.suppress(StorageFault):
                     await self._backend.client.ask(member, "POST", "/recount?later=1")

@@ -3,6 +3,7 @@
 One backup is a *point*: a numbered file with the database pages that differ from a *base*, which is a full
 copy of an earlier database. Object data is in *blobs*, which are sent once and shared by all points. The
 *record* is what this node remembers about the target. ``seq`` counts the commands that the store has applied.
+``point.run`` is the random id of the run that wrote a point. ``history`` changes when a store is restored.
 
 A run has these steps:
 
@@ -101,6 +102,7 @@ class Run:
         # A gateway and a served folder have no blobs to send. Their points have only metadata.
         self._sending = None if source.storage is None else Sending(files, record, source.storage)
         self._service = service_of(files.url, source.settings)
+        """Distinguishes targets that have the same URL, for example by their endpoints."""
         self._copy_seconds = 0.0
         self._take_over = False
         self._is_checked = False
@@ -234,6 +236,7 @@ class Run:
         if newest is None or self.survey.faults or self._take_over or newest.history != state.history:
             return None
 
+        # The hash ignores counters such as seq, so it still matches after commands that changed nothing.
         if content_hash and content_hash == newest.content:
             self._record.facts.unchanged_until = UnchangedUntil(newest.run, state.seq)
 
@@ -268,7 +271,7 @@ class Run:
         """List the blobs of the target, unless the record of them is known to be correct."""
         newest = self.survey.newest
         sent_as_of_run = self._record.facts.sent_as_of_run
-        # Clear it before sending. If this run fails, the next one lists the blobs that it has left.
+        # Clear it before sending. If this run fails, the next one must list the target's blobs again.
         self._record.facts.sent_as_of_run = None
         if self._take_over:
             self._record.forget_blobs()
@@ -377,6 +380,7 @@ class Run:
 
         contents = await in_background(partial(summary, self._copy))
         damaged = self._damaged()
+        # Running totals of the deleted and replaced objects. A backup before a large loss is kept longer.
         lost = await in_background(partial(lost_until, self._copy, newest, take_over=self._take_over))
         point = Point(
             **StoreState.of(self._copy)._asdict(),

@@ -2,7 +2,7 @@
 
 One backup is a *point*. It needs a *base* (a full copy of the database) and its *blobs* (object data), and
 can share both with other points. The caller has already decided that pruning is safe (``pruning_policy.py``),
-and which points have expired (``expiry.py``).
+and which points have expired (``expiry.py``). The newest point never expires.
 
 A base or blob is deleted only if no kept point names it, and if it is older than a given time. A younger file
 may belong to a backup that is still being made.
@@ -93,7 +93,7 @@ class Pruning:
         # otherwise rely on a blob that the target no longer has.
         tables.run("DELETE FROM sent WHERE name IN chosen")
 
-        for names in tables.chosen():
+        for names in tables.chosen():  # sorted batches, so the first and last name give the range
             size = tables.value(_SIZE_OF_BATCH, names[0], names[-1])
             if not await self._is_newest_point_unchanged():
                 return
@@ -104,7 +104,7 @@ class Pruning:
         """Whether the newest point of the listing still has its size, and no point has followed it."""
         newest = max(self._listing.points)
         has_same_size = await self._files.size(point_file(newest)) == self._listing.points[newest].size
-        next_number = await number_after(self._files, newest)
+        next_number = await number_after(self._files, newest)  # skips the numbers of removed points
         return has_same_size and await self._files.size(point_file(next_number)) is None
 
     async def _delete(self, names: Sequence[str], total_size: int) -> None:
