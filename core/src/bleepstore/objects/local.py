@@ -106,7 +106,7 @@ class LocalReceived(Received):
         try:
             committed = await self.metadata.apply(command)
         except UNCHANGED:
-            # Only these errors allow it. After any other, the command may have been applied.
+            # After any other error the command may have been applied, so the blob must stay.
             if staged is not None:
                 await staged.discard()
             raise
@@ -163,6 +163,7 @@ class LocalObjects(ObjectStore):
         default: bool = False,
     ) -> Received:
         body.require_checksum(algorithm)
+        # `default` asks for the default checksum in addition to the one that the body computes.
         default_checksum = checksummer(DEFAULT_ALGORITHM) if default else None
         key = await self._key_of_write(target)
         name = self.storage.new_name(self._new_id())
@@ -246,7 +247,9 @@ class LocalObjects(ObjectStore):
 
     def _takes_inline(self, target: NewObject | NewPart) -> bool:
         if isinstance(target, NewPart) and target.number > 1 and self.storage.keeps_labels:
-            return False  # otherwise the files of an upload would look complete without its short last part
+            # If the database is lost, objects are recovered from the labelled files. Without a file for its
+            # short last part, a truncated object would look complete.
+            return False
         return self.metadata.inline and self.storage.capabilities.inline
 
     async def copy(self, source: ObjectRecord, bucket: BucketRecord, command: CopyObject) -> Committed:
@@ -279,6 +282,7 @@ class LocalObjects(ObjectStore):
             received = await self.receive_copy(source, command.start, command.length, target)
             return await received.commit(commit_of_part_copy(command, received.content))
 
+        # Unlike `copy`, this replaces no object, so the check of the blobs is left to `complete_upload`.
         command = await self._with_etag(command, upload.properties.attributes.encryption)
         return await self.metadata.apply(command)
 

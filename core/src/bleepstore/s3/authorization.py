@@ -64,7 +64,7 @@ READ_HOLD = Permission(action="s3:GetObjectLegalHold", right=AclRight.OWNER, on=
 SET_RETENTION = Permission(action="s3:PutObjectRetention", right=AclRight.OWNER, on=Scope.BUCKET)
 SET_HOLD = Permission(action="s3:PutObjectLegalHold", right=AclRight.OWNER, on=Scope.BUCKET)
 BYPASS = Permission(action="s3:BypassGovernanceRetention", right=AclRight.OWNER, on=Scope.BUCKET)
-READ_PART = replace(READ_OBJECT)
+READ_PART = replace(READ_OBJECT)  # an equal copy, which only `is` tells apart
 """The permission of GetPart. A row with this instance gets the object that its upload is or will be."""
 IF_INITIATED = "x-amz-if-match-initiated-time"
 """With this header, AbortMultipartUpload succeeds for a missing upload."""
@@ -165,7 +165,8 @@ async def authorize(x: Exchange) -> None:
         assert bucket is not None
         raise await _missing_key_error(x, permission, bucket, x.key or "", version)
     if version is not None and x.object is None and operation.name != "DeleteObject":
-        # Other writes create a new version. A permission for old versions must not allow that.
+        # Of the operations that load no object, only DeleteObject acts on the named version. Other writes
+        # create a new one, and a permission for old versions must not allow that.
         version = None
 
     if not await _allowed(x, permission, bucket, x.object, x.upload, x.key, version):
@@ -283,14 +284,16 @@ def may_have_changed(x: Exchange) -> bool:
     return iam_seq is None or iam_seq != x.rights_seq
 
 
-async def authorize_received(x: Exchange, received: Received | None, decide: Callable[[], Awaitable[T]]) -> T:
-    """Authorize an upload again after its body was received, and return the result of ``decide``.
+async def authorize_received(
+    x: Exchange, received: Received | None, recheck: Callable[[], Awaitable[T]]
+) -> T:
+    """Authorize an upload again after its body was received, and return the result of ``recheck``.
 
-    If :func:`authorize_again` or ``decide`` raise an error, the received data are discarded.
+    If :func:`authorize_again` or ``recheck`` raise an error, the received data are discarded.
     """
     try:
         await authorize_again(x)
-        return await decide()
+        return await recheck()  # the handler's own checks, which now see the reloaded records
     except BaseException:
         if received is not None:
             await received.discard()
@@ -323,7 +326,7 @@ def check_payer(x: Exchange, bucket: BucketRecord) -> None:
     if REQUESTER_PAYS not in bucket.documents or is_owner(x, bucket):
         return
     if x.operation.name == "PostObject":
-        return  # its signature and its agreement to pay are in the form
+        return  # its signature is in the form. Its handler does not check the agreement to pay either
 
     agrees_to_pay = x.headers.get("x-amz-request-payer", "").lower() == "requester"
     if x.identity.anonymous or not agrees_to_pay:

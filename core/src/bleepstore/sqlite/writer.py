@@ -15,9 +15,9 @@ result only after the commit.
 #   MetadataDamaged       The command needs a damaged row or page.
 #   MetadataUnavailable   The command raised an unexpected error, or the commit failed.
 #
-# If a command raises anything but Refused, its group is rolled back and each command is applied alone. Only
-# a failed commit has an unknown outcome. This writer then refuses all later groups, and the engine replaces
-# it.
+# If a command raises anything but Refused, its group is rolled back and each command is applied alone. The
+# outcome is unknown only after a failed commit, or an unexpected error of the thread itself. This writer then
+# refuses all later groups, and the engine replaces it.
 #
 # The event loop applies the commands, which takes some microseconds each. A thread commits the transaction,
 # because that waits for the disk. If the thread also applied the commands, each statement would wait for the
@@ -188,6 +188,7 @@ class Writer(CommandQueue):
 
     def _apply_and_commit(self, jobs: list[QueuedCommand], *, space_released: bool = False) -> None:
         """Apply and commit jobs, in a transaction that has begun."""
+        # If no branch is taken, `_apply` has already given each job its fault.
         if self._apply(jobs):
             self._commit(jobs, space_released=space_released)
         elif self._disk_full_error is not None and len(jobs) == 1:
@@ -269,7 +270,7 @@ class Writer(CommandQueue):
             for job in jobs:
                 try:
                     job.result = apply(job.command)
-                except Refused as refused:  # it needs no rollback, so the group continues
+                except Refused as refused:  # a command refuses before its own writes, so no rollback
                     job.fault = refused
             self._state.save()
         except Exception as error:
@@ -311,6 +312,7 @@ class Writer(CommandQueue):
                 self._fail(jobs, error)
             return
 
+        # `bucket_seq` rises if a bucket, a user or a data key has changed. Readers then clear their caches.
         self._on_commit(self._state.seq, self._state.bucket_seq)
         if not self._reserve.kept and any(isinstance(job.command, CreateJob | AddJobTasks) for job in jobs):
             # A batch job is storing its tasks on a full disk. The database needs the remaining space for

@@ -1,8 +1,9 @@
-"""Removes three kinds of unused data. Background tasks call it regularly, and each call is one *round*.
+"""Removes unused data. Background tasks call it regularly, and each call is one *round*.
 
 - *Garbage*: blobs (stored bytes) that the metadata records as unused, once no request reads them.
 - *Abandoned* blobs, which a process was writing when it ended, if no row of the metadata names them.
 - Multipart uploads that received no part for ``upkeep.upload_expiry_days``, or whose bucket was deleted.
+- The annotations of deleted versions, and the expired leases of event listeners.
 
 If damaged metadata leaves a doubt, or if the backend fails, the data stays for a later round.
 """
@@ -41,7 +42,7 @@ MAX_LOGGED = 10
 ENDED_OR_IN_USE = frozenset(
     {Reason.NO_SUCH_UPLOAD, Reason.NO_SUCH_BUCKET, Reason.UPLOAD_CHANGED, Reason.HELD}
 )
-"""The command AbortUpload is refused for these reasons if the upload has ended or changed in the meantime."""
+"""AbortUpload is refused for these reasons if the upload has ended, has changed, or is being completed."""
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -112,7 +113,9 @@ async def _expire_watches(services: Services) -> None:
     if not await reads.has_expired(services.clock()):
         return
     if metadata.replicated and not await reads.is_agreed():
-        return  # the leases are older than the cluster, and the command would raise its feature level
+        # The cluster lacks the feature level of watches, so the leases are from before it was formed. The
+        # command would raise the level, although a node may run an older release.
+        return
     await metadata.apply(ExpireWatches(**services.stamp()))
 
 
@@ -196,7 +199,8 @@ async def expire_uploads(services: Services) -> int:
     await _log_aborted(services, aborted)
 
     if expired:
-        # An upload that was completed with gaps in its part numbers has a note, which outlives its record.
+        # An upload that was completed with gaps in its part numbers has a note that marks its parts as
+        # renumbered. AbortUpload does not delete that note.
         with suppress(MetadataDamaged):
             await delete_unused_notes(services.metadata, **services.stamp())
 

@@ -108,7 +108,8 @@ class Safeguards:
     """The safeguards of one run.
 
     The run calls the four coroutines in the order in which they are defined, while it holds the lock of the
-    folder. They raise CommandFailed, OSError, sqlite3.Error. The other members give the report.
+    folder. It replaces the backup's database between the third and the fourth. They raise CommandFailed,
+    OSError, sqlite3.Error. The other members give the report.
     """
 
     def __init__(self, options: Namespace, data_directory: Path) -> None:
@@ -200,8 +201,10 @@ class Safeguards:
             return
 
         current_keys = await keys_of_backup(self._folder)
-        has_new_forms = any(row.key.provider and row.key.generation > 1 for row in current_keys)
-        if has_new_forms:
+        # `provider` is set if a root key encrypts the data key. `generation` counts data keys, not forms, so
+        # a later generation only shows that the root key may have changed.
+        may_have_new_forms = any(row.key.provider and row.key.generation > 1 for row in current_keys)
+        if may_have_new_forms:
             for state in self._states:
                 await self._update_keys(state.path, current_keys)
 
@@ -246,7 +249,7 @@ class Safeguards:
         """The lines for the operator."""
         yield from map(self._complete, self._keys.lines)
 
-        removed, loss = self._removal
+        removed, loss = self._removal  # `loss` is a sentence with the reason, or empty
         if removed is not None and removed.objects:
             yield f"Removed from the backup, because the store has deleted or replaced them: {removed}."
 

@@ -158,7 +158,7 @@ class Repair:
             else:
                 comparison.kept += 1
                 if comparison.kept <= SAMPLES:
-                    self._backend.add_sample(blob)
+                    self._backend.add_sample(blob)  # the backend watches a few files, to notice a loss
         comparison.unreferenced = names - seen
         return comparison
 
@@ -209,8 +209,8 @@ class Repair:
         """
         without_copy: list[Blob] = []
         for batch in batches(missing, BATCH):
-            # Begin to read before the lookup. If an object is deleted after it, the other nodes then keep
-            # their copies, and the blob does not seem lost.
+            # `reading` makes all nodes keep the blobs of objects that are deleted from now on. Enter it
+            # before the lookup of garbage, or a blob that is deleted right after the lookup would seem lost.
             with self._metadata.reading():
                 deleted = await self._metadata.garbage_among([blob.name for blob in batch])
                 absent = [
@@ -226,6 +226,7 @@ class Repair:
 
         if without_copy:
             with self._metadata.reading():
+                # These "holders" are the rows that refer to the blobs, and not nodes.
                 references = await self._metadata.holders([blob.name for blob in without_copy])
                 copies = {reference.blob: 0 for reference in references}
                 still_used = [blob for blob in without_copy if blob.name in copies]
@@ -300,6 +301,7 @@ class Repair:
         if copies and not await self._backend.copies.free_space.fits(blob.size):
             return False
         try:
+            # This fetches the blob. The fault tells `replace` that there is no damaged copy to set aside.
             await self._backend.replace(blob, BlobMissing(blob.name))
         except OutOfSpace:
             return False

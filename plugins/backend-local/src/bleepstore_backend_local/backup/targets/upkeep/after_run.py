@@ -6,9 +6,9 @@ expired points, and the files that no other point needs. A *finding* is a fault 
 The node's *record* keeps findings and times from one run to the next.
 
 **Checking.** Each run lists the points and bases, and looks for a few blobs. The full check follows the first
-run of a day (UTC), precedes each pruning, and is repeated after any sign of a fault. It sends bad blobs
-again. If the new point itself is broken, the run is repeated once. A check or a deletion that fails is only a
-finding: the backup still counts.
+run of a day (UTC), precedes each pruning, and is repeated after any sign of a fault. It compares the names
+and sizes of all files, reads only a share of them, and sends bad blobs again. If the new point itself is
+broken, the run is repeated once. A check or a deletion that fails is only a finding: the backup still counts.
 
 **Pruning** happens only right after a full check, normally once a day. ``pruning_policy.py`` forbids it if
 the run made no new point, if another writer made the newest point, if a point or base is damaged or lost, if
@@ -171,6 +171,7 @@ class Upkeep:
         finding = stray_finding(self._files.url, listing.strays) or None
         earlier_finding = facts.stray_finding
         strays_are_gone = bool(earlier_finding) and not finding
+        # The suspects are the points and bases that have changed since the last check.
         if known.suspects or strays_are_gone:
             # The operator may have removed a point, or what prevented the pruning. So it is due again today.
             with self._record.transaction():
@@ -188,6 +189,8 @@ class Upkeep:
             return True
 
         # Today's check may have followed a run without a new point, which could not prune.
+        # A run is an *attempt* to prune unless the store was unchanged or another writer made the newest
+        # point. It counts as one even if a fault then forbids the pruning.
         may_prune = is_attempt(decide_pruning(state))
         if may_prune and self._is_due(self._facts.pruned_at, known):
             return True
@@ -255,10 +258,11 @@ class Upkeep:
         reported = ReportedFiles(record.folder)
         with blob_tables(record) as tables, self._reads.without_limit(when=state.is_full):
             # No new point can replace the newest one of a full target. So all files are read once before any
-            # is deleted.
+            # is deleted. `proven_run` identifies the point for which that was already done.
             reads_all = state.is_full and self._facts.proven_run != point.run
             shares = self._begin_check(tables, now, reads_all=reads_all)
             if not self.resent:
+                # End the warning about files that were sent again, if it is old or the operator has checked.
                 forget_resent(record, now, is_confirmed=reported.confirms())
 
             check = DailyCheck(self._files, tables, self._source, self._reads, listing)
@@ -272,7 +276,7 @@ class Upkeep:
                     self._note_resent(check.blobs.repaired, check.blobs.example)
 
             self._note_faults(check, known)
-            note_oldest(record, tables)
+            note_oldest(record, tables)  # the short checks of later runs look for these blobs
             self._facts.proven_run = point.run if state.is_full else None
             self._end_check(check, now)
             # The reports are removed only now, so that the next run still has them if this check fails.
