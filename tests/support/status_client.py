@@ -43,7 +43,7 @@ def wait_for_problem(server, kind, timeout=PATIENCE):
     return _wait_for_problems(server, kind, timeout, exists=True)[0]
 
 
-def wait_until_mended(server, kind=None, timeout=PATIENCE):
+def wait_until_resolved(server, kind=None, timeout=PATIENCE):
     """If ``kind`` is ``None``, wait until there is no problem at all."""
     _wait_for_problems(server, kind, timeout, exists=False)
 

@@ -17,7 +17,7 @@ from bleepstore_backend_aws.settings import AwsKmsSettings
 from tests.support.emulators.brokers import moto
 from tests.support.emulators.faulty_http import faulty, silent
 from tests.support.encryption import KEY, KIB, content, refused
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 
 pytestmark = [pytest.mark.system, pytest.mark.anyio]
 
@@ -173,7 +173,7 @@ def test_server_with_local_disk_uses_keys_and_recovers_from_outage(start, kms, s
     assert (
         len(server.log_lines("or written: encryption.aws: AWS KMS answers UnrecognizedClientException")) == 1
     )
-    wait_until_mended(server)
+    wait_until_resolved(server)
     for name in ("s3", "id", "alias", "arn"):
         assert server.read("vault", name) == body
     assert server.files_with(body[:32]) == []

@@ -15,7 +15,7 @@ from tests.support.accounts import FIRST, Account
 from tests.support.commands import run
 from tests.support.emulators.vault import DOCUMENTED_POLICY
 from tests.support.encryption import encrypting_server, key_file, refused
-from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 HOUR, DAY = 3600, 86_400
@@ -65,7 +65,7 @@ def test_missing_wrong_or_exposed_root_key_is_a_problem_until_it_is_restored(ser
         assert is_ready(server)
         file.write_text(key)
         file.chmod(0o600)
-        wait_until_mended(server)
+        wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -80,7 +80,7 @@ def test_root_key_from_before_a_rotation_is_a_problem(server, file):
         server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
     assert "Restore the present root key" in wait_for_problem(server, "root-key")["remedy"]
     file.write_text(present)
-    wait_until_mended(server)
+    wait_until_resolved(server)
     server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
 
 
@@ -97,7 +97,7 @@ def test_missing_root_key_of_a_new_store_is_created(start, tmp_path):
     server = start(encryption={"root_key_file": str(tmp_path / "new.key")})
     assert "`bleepstore key create FILE`" in wait_for_problem(server, "root-key")["remedy"]
     run("key", "create", tmp_path / "new.key")
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -110,7 +110,7 @@ def test_lost_root_key_is_a_loss_after_a_forced_rotation(server, file):
     assert kinds(server) == ["root-key-lost"]
 
     file.write_text(replacement + lost)  # it is found again
-    wait_until_mended(server)
+    wait_until_resolved(server)
     file.write_text(replacement)
     wait_for_problem(server, "root-key-lost")
     acknowledge(server, "root-key-lost")
@@ -148,14 +148,14 @@ def test_missing_or_wrong_key_file_of_users_is_a_problem_until_either_remedy(sta
     assert f"{file} does not have the key of these users, who cannot sign: anna." in problem["text"]
     assert is_ready(server)
     file.write_text(content)
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
     file.write_text("another key of more than 32 characters\n")
     assert "user key NAME --remove ACCESS_KEY" in wait_for_problem(server, "user-key-file")["remedy"]
     connection = ("--endpoint", server.url, "--config", server.configure())
     run("user", "key", "anna", "--remove", key["AccessKeyId"], *connection)
     run("user", "key", "anna", *connection)
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 # --- Vault ----------------------------------------------------------------------------------------------
@@ -201,7 +201,7 @@ def test_sealed_vault_is_a_problem_until_it_is_unsealed(with_vault, vault, setti
         problem = wait_for_problem(server, "key-provider")
         assert "Vault is sealed" in problem["text"]
         assert is_ready(server)
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -222,7 +222,7 @@ def test_deleted_key_is_a_problem_only_if_it_is_in_the_settings(with_vault, vaul
     delete(default)
     assert default in wait_for_problem(server, "key-provider")["text"]
     vault.call("POST", f"transit/keys/{default}", type="aes256-gcm96")
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -249,7 +249,7 @@ def test_token_near_its_end_or_ended_is_a_problem_until_it_is_replaced(with_vaul
     wait_for(lambda: "The token cannot be renewed (" in texts())
     assert token not in texts()
     use(create_token(vault, period="768h"))
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ from tests.support.kinds_of_keys import (
 from tests.support.query_calls import add_access_key, connect, request_session
 from tests.support.releases.archives import feature_level_of
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 WITHOUT_KEY_FILE = WORKING | dict.fromkeys(KEYS | USER_SESSIONS, UNKNOWN_KEY)
@@ -105,7 +105,7 @@ def test_copy_has_keys_but_no_sessions_as_soon_as_it_has_the_key_file(
     assert keys["chosen"].user in wait_for_problem(new, "user-key-file")["text"]
     shutil.copy(key_file(old), key_file(new))
     assert reads_of_all(new.url, keys) == KEYS | ENDED
-    wait_until_mended(new, "user-key-file")
+    wait_until_resolved(new, "user-key-file")
 
 
 def salvage_after(damage, old, new):
@@ -210,7 +210,7 @@ def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
         iam.delete_access_key(UserName=chosen.user, AccessKeyId=keys[name].access_key)
     add_access_key(old.url, FIRST, **pair, SecretAccessKey=chosen.secret_key)
     assert (reads(old.url, chosen), reads(old.url, keys["session of chosen"])) == (ALL, INVALID_TOKEN)
-    wait_until_mended(old, "user-key-file")
+    wait_until_resolved(old, "user-key-file")
 
 
 @pytest.mark.full

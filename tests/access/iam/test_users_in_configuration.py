@@ -11,7 +11,7 @@ from tests.support.accounts import FIRST, Account
 from tests.support.printed_keys import pair_in, sign_as
 from tests.support.query_calls import KeyPair, add_access_key, outcome
 from tests.support.server import ServerProcess
-from tests.support.status_client import call, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import call, problems, wait_for_problem, wait_until_resolved
 
 APP = KeyPair("app", "app", "first-secret")
 DENIED, UNKNOWN = "403 AccessDenied", "403 InvalidAccessKeyId"
@@ -216,7 +216,7 @@ def test_key_of_another_user_is_a_problem_until_it_is_removed_there(store):
     assert "bleepstore user key bob --remove app" in problem["remedy"]
     assert (store.list(APP), store.list(bob)) == ("403 SignatureDoesNotMatch", DENIED)
     store.client("iam").delete_access_key(UserName="bob", AccessKeyId="app")
-    wait_until_mended(store.server, "user-key-taken")
+    wait_until_resolved(store.server, "user-key-taken")
     assert store.list(APP) == ""
 
 

@@ -12,7 +12,7 @@ from tests.faults.backups.saved_store import FILES, SavedStore
 from tests.support.commands import run
 from tests.support.encryption import encrypting_server, key_file, refused
 from tests.support.server import ServerProcess
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 
 OF_KEY = "WHERE blob IN (SELECT blob FROM current WHERE key = CAST(? AS BLOB))"
 BYTES = "UPDATE inline SET data = zeroblob(length(data))"
@@ -123,6 +123,6 @@ def test_printed_remedy_mends_shared_locked_and_encrypted_objects_while_the_serv
             server.read("photos", "a")
         assert "mended" in run(*printed(wait_for_problem(server, "damaged-object")["remedy"], "--missing"))
         assert [server.read("photos", key) for key in ("a", "copy", "parts")] == [body] * 3
-        wait_until_mended(server, "damaged-object")
+        wait_until_resolved(server, "damaged-object")
     finally:
         server.kill()

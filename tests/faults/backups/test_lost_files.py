@@ -3,7 +3,7 @@
 import pytest
 
 from tests.faults.backups.scheduled import backing_up, run_remedy, target_of, wait_for_backup
-from tests.support.status_client import status_command, wait_for_problem, wait_until_mended
+from tests.support.status_client import status_command, wait_for_problem, wait_until_resolved
 
 pytestmark = pytest.mark.full
 
@@ -20,5 +20,5 @@ def test_server_logs_resent_files_and_has_a_problem_until_a_check_passes(store):
         shown = status_command(server).stdout
         assert ("is safe" in shown, "compared the names" in shown) == (False, True)
         run_remedy(problem)
-        wait_until_mended(server)
+        wait_until_resolved(server)
     assert server.log_lines("Sent 1 bad file again")

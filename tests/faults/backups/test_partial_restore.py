@@ -12,7 +12,7 @@ from tests.faults.backups.saved_store import FILES, SavedStore, files_in
 from tests.faults.salvage.database_damage import flip_bit, place_of
 from tests.support.commands import run, run_command
 from tests.support.encryption import content, encrypting_server, key_file, refused
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 
 
 def own_file(store, key):
@@ -105,7 +105,7 @@ def test_printed_remedy_brings_back_files_while_the_server_runs(server):
     words = (store.url, "--key-file", store.key, "--missing", "--verify")
     server.run("restore", then=words)
     assert [server.read("photos", key) for key in "ab"] == [content(100_000)] * 2
-    wait_until_mended(server, "damaged-object")
+    wait_until_resolved(server, "damaged-object")
 
 
 def test_damaged_data_key_comes_from_the_last_backup_that_has_it_intact(server):

@@ -32,7 +32,7 @@ from tests.support.status_client import (
     status,
     status_command,
     wait_for_problem,
-    wait_until_mended,
+    wait_until_resolved,
 )
 from tests.support.waiting import wait_for
 
@@ -85,7 +85,7 @@ def test_idle_store_needs_no_process_until_the_target_is_due_for_a_look(store):
         assert runs_of(server, "failed")[0].began - runs_of(server)[-1].finished >= 10_000
         assert "The newest backup there is of" in problem["text"]
         (store.folder / "unmounted").rename(store.target)
-        wait_until_mended(server)
+        wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -154,7 +154,7 @@ def test_backups_are_overdue_while_a_command_keeps_the_lock(store):
         with backing_up(store, prelude=prelude) as server:
             assert "is due every 1 s" in wait_for_problem(server, "backup-overdue")["text"]
             command.close()
-            wait_until_mended(server)
+            wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -215,7 +215,7 @@ def test_findings_of_the_check_are_a_problem_until_the_file_is_back(store):
         assert target_of(server)["findings"] in problem["text"]
         assert "found faults" in status_command(server).stdout
         (store.folder / "away").rename(first)
-        wait_until_mended(server)
+        wait_until_resolved(server)
         run_remedy(problem)
         assert target_of(server)["checked"]
 
@@ -237,4 +237,4 @@ if can_mount():
             server.s3.put_object(Bucket="new", Key="second", Body=BODY)
             (store.target / "filler").unlink()
             wait_for_backup(server)
-            wait_until_mended(server)
+            wait_until_resolved(server)

@@ -8,7 +8,7 @@ from tests.faults.backups.scheduled import backing_up, runs_of, target_of, wait_
 from tests.faults.backups.target_kinds import kinds
 from tests.support.commands import run_command
 from tests.support.shell import environment
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -51,5 +51,5 @@ def test_status_shows_the_findings_of_a_check_until_the_server_has_mended_them(s
         assert "Backup 1 has 1 fault" in wait_for_problem(server, "backup-damaged")["text"]
     with backing_up(store) as server:
         wait_for(lambda: not runs_of(server)[-1].findings, "a run that mends the file")
-        wait_until_mended(server, "backup-damaged")
+        wait_until_resolved(server, "backup-damaged")
     store.run("backups", "check")

@@ -37,7 +37,7 @@ from tests.support.status_client import (
     status,
     status_command,
     wait_for_problem,
-    wait_until_mended,
+    wait_until_resolved,
 )
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -150,7 +150,7 @@ def test_missing_disk_is_shown_everywhere_until_it_is_back(server, tmp_path):
     assert "1 drive online, 1 drive offline" in Mc(tmp_path / "mc", server.url)("admin", "info", "s3")
 
     away.rename(disk)
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -160,7 +160,7 @@ def test_missing_disk_is_not_a_problem_after_it_is_forgotten(server, tmp_path):
     wait_for_problem(server, "disk-missing")
     result = run_command("disks", "forget", server.directory / "data", disk, "--yes")
     assert result.returncode == 0, result.stderr
-    wait_until_mended(server)
+    wait_until_resolved(server)
     assert metrics(server) == {}
 
 
@@ -206,7 +206,7 @@ def test_warning_for_the_first_disk_ends_by_following_its_remedies(loop_disk, tm
         assert f"`bleepstore disks add {server.data} DISK --config " in listed[0]["remedy"]
         assert run_command("disks", "add", tmp_path / "data", large).returncode == 0
         assert run_command("disks", "drain", tmp_path / "data", root_of(server)).returncode == 0
-        wait_until_mended(server)
+        wait_until_resolved(server)
         assert " for objects, " in status_command(server).stdout
     finally:
         server.kill()
@@ -222,7 +222,7 @@ def test_damaged_or_removed_list_is_a_problem_until_it_is_rebuilt(server, tmp_pa
         assert f"{path} {fault}" in problem["text"]
         assert f"`bleepstore disks add {server.data} {disk} --config " in problem["remedy"]
         assert run_command("disks", "add", server.directory / "data", disk).returncode == 0
-        wait_until_mended(server)
+        wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -241,7 +241,7 @@ def test_read_only_disk_is_a_problem_until_it_is_writable(loop_disk, server):
     assert "read-only" in problem["text"].lower()
     assert row(status_command(server).stdout, disk).endswith("active, but is read-only")
     remount("rw")
-    wait_until_mended(server)
+    wait_until_resolved(server)
     assert not list((disk / "tmp").iterdir())
 
 
@@ -251,7 +251,7 @@ def test_disk_that_refuses_files_is_a_problem_before_any_write_fails(server, tmp
     problem = wait_for_problem(server, "disk-unwritable")
     assert problem["text"].startswith(f"The disk {disk} cannot be written (No such file or directory).")
     (disk / "other").rename(disk / "tmp")
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full

@@ -12,7 +12,7 @@ from tests.faults.disks.loop_disk import MB
 from tests.support.commands import command
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
@@ -126,7 +126,7 @@ def test_disk_that_hangs_is_missing_until_it_answers(server, tmp_path):
             f'_disk_present{{path="{folder}"}} 0' in ask(server, "GET", "/_bleepstore/metrics").body.decode()
         )
     wait_for(lambda: ask(server, "GET", "/photos/far").body == content("far"))
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full

@@ -9,7 +9,7 @@ from bleepstore_backend_local.blobs.root_files import STAMP, STOPPED
 from tests.faults.disks.disk_server import content, files_on, lose
 from tests.faults.disks.stored_disks import assert_serves, run, store_fixture, unmounted  # noqa: F401
 from tests.support.server import ServerProcess
-from tests.support.status_client import acknowledge, problems, status, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, status, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
@@ -39,7 +39,7 @@ def lost_objects(server):
 
 def test_disk_that_returns_from_an_image_is_a_problem_until_its_files_are_restored(store):
     disk = store.disks["b"]
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     image = image_of(disk)
     store.put("saved", disk)
     store.run("backup", store.backup)
@@ -53,7 +53,7 @@ def test_disk_that_returns_from_an_image_is_a_problem_until_its_files_are_restor
     assert store.ask("GET", "/photos/saved").body == content("saved")
     assert lost_objects(store.server) == {"photos/newer"}
     store.ask("DELETE", "/photos/newer")
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_disk_that_returns_from_an_image_is_a_problem_until_its_files_are_restor
 )
 def test_disk_that_is_rolled_back_unseen_is_noticed(store, event):
     disk = store.disks["b"]
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     image = image_of(disk)
     store.put("newer", disk)
     if event != "swap":
@@ -76,7 +76,7 @@ def test_disk_that_is_rolled_back_unseen_is_noticed(store, event):
 
 @pytest.mark.full
 def test_rollback_of_the_files_of_a_command_is_noticed(store):
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     store.server.stop()
     image = image_of(store.disks["b"])
     store.run("disks drain", store.disks["c"])
@@ -89,7 +89,7 @@ def test_rollback_of_the_files_of_a_command_is_noticed(store):
 @pytest.mark.full
 def test_search_waits_for_another_missing_disk_also_after_a_restart(store):
     disk = store.disks["b"]
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     image = image_of(disk)
     store.put("newer", disk)
     store.server.stop()
@@ -106,7 +106,7 @@ def test_search_waits_for_another_missing_disk_also_after_a_restart(store):
 
 @pytest.mark.full
 def test_restart_searches_only_after_a_crash_and_idle_disks_are_not_written(store):
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     store.put("last", store.disks["b"])
     stamp = store.disks["b"] / STAMP
 
@@ -123,7 +123,7 @@ def test_restart_searches_only_after_a_crash_and_idle_disks_are_not_written(stor
 
 @pytest.mark.full
 def test_rollback_of_the_database_is_a_loss_and_salvage_finds_the_newer_files(store):
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     store.server.stop()
     image = image_of(store.data)
     store.server.start()
@@ -133,7 +133,7 @@ def test_rollback_of_the_database_is_a_loss_and_salvage_finds_the_newer_files(st
     problem = wait_for_problem(store.server.start(), "metadata-rolled-back")
     assert "`bleepstore salvage " in problem["remedy"]
     assert acknowledge(store.server, "metadata-rolled-back")
-    wait_until_mended(store.server)
+    wait_until_resolved(store.server)
     store.server.stop()
     assert "lost-and-found/photos/newer" in run("salvage", store.data, store.folder / "new" / "data", code=1)
     assert_serves(store.folder / "new", "abc")
@@ -148,7 +148,7 @@ def test_rollback_of_a_root_dir_apart_from_the_database_is_noticed_and_restored(
     (data / "objects").symlink_to(disk)
     keys = [str(number) for number in range(MAX_RECORDS + 2)]
     try:
-        wait_until_mended(server.start())
+        wait_until_resolved(server.start())
         image = image_of(disk)
         with S3Client(server.port) as client:
             client.ask("PUT", "/photos")
@@ -160,7 +160,7 @@ def test_rollback_of_a_root_dir_apart_from_the_database_is_noticed_and_restored(
         assert lost_objects(server.start())
         wait_for(lambda: len([*data.glob("status/problem.damaged-object.*")]) == MAX_RECORDS + 1)
         run("restore", data, tmp_path / "backup", "--missing")
-        wait_until_mended(server)
+        wait_until_resolved(server)
         assert len(files_on(disk)) == len(keys)
     finally:
         server.kill()

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.support.replication import replicating_server
-from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 
 pytestmark = pytest.mark.full
 
@@ -46,7 +46,7 @@ def test_refused_log_is_a_problem_across_a_restart_until_the_policy_allows_it(st
     refuse(server := start())
     wait_for_problem(server.restart(), "access-log-refused")
     server.s3.delete_bucket_policy(Bucket="logs")
-    wait_until_mended(server)
+    wait_until_resolved(server)
     assert server.s3.list_objects_v2(Bucket="logs")["KeyCount"]
 
 

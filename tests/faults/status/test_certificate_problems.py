@@ -10,7 +10,7 @@ from bleepstore.certificate_expiry import LoadedCertificates
 
 from tests.support.dated_certificates import write_certificate
 from tests.support.server import ServerProcess
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 
 EXPIRING, EXPIRED = "certificate-expiring", "certificate-expired"
 
@@ -83,6 +83,6 @@ def test_renewed_certificate_stays_a_problem_until_the_server_reloads_it(left, k
         write_certificate(tmp_path, 90, 89)
         assert "still uses the old certificate: send SIGHUP" in problems(server, kind)[0]["remedy"]
         server.process.send_signal(signal.SIGHUP)
-        wait_until_mended(server)
+        wait_until_resolved(server)
     finally:
         server.kill()

@@ -9,7 +9,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from tests.support.commands import run_command
 from tests.support.encryption import encrypting_server
-from tests.support.status_client import problems, status, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, status, wait_for_problem, wait_until_resolved
 
 pytestmark = pytest.mark.full
 
@@ -125,7 +125,7 @@ def test_scrub_finds_flipped_bit_in_a_key_and_moves_no_file(server):
     assert server.stop() == 0
     flip(database, at)
     assert scrub(server).returncode == 0
-    wait_until_mended(server.start())
+    wait_until_resolved(server.start())
 
 
 def test_read_of_zeroed_page_is_a_problem(server):

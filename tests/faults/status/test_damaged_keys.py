@@ -17,7 +17,7 @@ from tests.support.encryption import content, key_file
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = pytest.mark.full
@@ -140,7 +140,7 @@ def test_damaged_key_is_found_and_the_backup_mends_it(new_store, has_root_key):
     assert "is restored" in run("restore", store.data, store.folder, "--missing")
     assert {key: store.read("bucket", key) for key in BODIES} == BODIES
     store.back_up()
-    wait_until_mended(store)
+    wait_until_resolved(store)
 
 
 @pytest.mark.parametrize(("has_root_key", "at"), [(True, -1), (True, 0), (False, -1)])
@@ -159,9 +159,9 @@ def test_damaged_key_of_a_release_is_found_without_a_checksum(new_store, release
     assert forms(store.folder) == good
     store.code = {}
     wait_for_problem(store.start(), "damaged-key")
-    wait_until_mended(store, "root-key")
+    wait_until_resolved(store, "root-key")
     (store.with_key if has_root_key else run)("restore", store.data, store.folder, "--missing")
-    wait_until_mended(store, "damaged-key")
+    wait_until_resolved(store, "damaged-key")
     assert [problem["kind"] for problem in problems(store)] == ["backup-failed"]
     assert store.read("bucket", name) == bodies[name]
 
@@ -268,9 +268,9 @@ def test_key_that_no_backup_has_is_a_problem_until_its_objects_are_gone(new_stor
     run("scrub", store.data, "--quick", status=1)
     store.s3.delete_object(Bucket="bucket", Key="small")
     run("scrub", store.data, "--quick")
-    wait_until_mended(store, "damaged-key")
+    wait_until_resolved(store, "damaged-key")
     store.back_up()
-    wait_until_mended(store)
+    wait_until_resolved(store)
 
 
 def test_damaged_key_of_the_backup_is_replaced_and_a_damaged_checksum_is_no_fault(new_store):

@@ -20,7 +20,7 @@ from tests.support.kinds_of_keys import (
     set_status,
 )
 from tests.support.query_calls import outcome, request_session
-from tests.support.status_client import problems, wait_until_mended
+from tests.support.status_client import problems, wait_until_resolved
 
 GIB, TIB = 1024**3, 1024**4
 REPORTED_SPACE = """
@@ -136,6 +136,6 @@ if can_mount():  # other users have only the test above
                 assert "delete objects or other files, until 12.0 MiB are free" in problem["remedy"]
                 for key in keys:
                     server.s3.delete_object(Bucket="vault", Key=key)
-                wait_until_mended(server)
+                wait_until_resolved(server)
             finally:
                 server.kill()

@@ -12,7 +12,14 @@ from bleepstore.terminal import CommandFailed
 
 from tests.support.accounts import SECOND, Account
 from tests.support.encryption import encrypting_server
-from tests.support.status_client import acknowledge, call, problems, status, status_command, wait_until_mended
+from tests.support.status_client import (
+    acknowledge,
+    call,
+    problems,
+    status,
+    status_command,
+    wait_until_resolved,
+)
 from tests.support.waiting import wait_for
 
 LOSS = Problem(
@@ -74,7 +81,7 @@ def test_problem_is_in_command_gauge_and_log_until_it_is_resolved(server, record
     assert all(status(server, cached="true")["problems"] == expected for _ in range(10))
     assert 'bleepstore_problems{kind="broken-shelf",node="",severity="critical"} 1.0' in gauge(server)
     records.resolve(DAMAGE.kind)
-    wait_until_mended(server, DAMAGE.kind)
+    wait_until_resolved(server, DAMAGE.kind)
     wait_for(lambda: "problem broken-shelf ended" in server.log.read_text())
     assert server.log.read_text().count("problem broken-shelf began: It is broken. Mend it.") == 1
 
@@ -138,6 +145,6 @@ def test_another_worker_keeps_the_list_when_the_writer_dies(server, records):
     wait_for(find_writer)
     os.kill(writers[0], signal.SIGKILL)
     records.record(LOSS)
-    wait_until_mended(server, "checks-stopped")
+    wait_until_resolved(server, "checks-stopped")
     assert problems(server, DAMAGE.kind) == before
     assert problems(server, LOSS.kind)

@@ -15,7 +15,13 @@ from tests.support.emulators.aws import BUCKET, KEYS, bleepstore, settings
 from tests.support.encryption import key_file, upload_in_parts
 from tests.support.jobs import ACCOUNT, DELETION, TAGGING, deleting, generated, job_server
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, status, status_command, wait_for_problem, wait_until_mended
+from tests.support.status_client import (
+    problems,
+    status,
+    status_command,
+    wait_for_problem,
+    wait_until_resolved,
+)
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -89,7 +95,7 @@ def test_restored_job_waits_until_it_is_confirmed_or_cancelled(new_server, state
     assert count(new, bucket) == 3
     command(new, "batch", action, job)
     assert count(new, bucket) == (3 if action == "cancel" else 0)
-    wait_until_mended(new)
+    wait_until_resolved(new)
 
 
 def test_job_that_waits_for_its_first_confirmation_is_not_a_problem(new_server):
@@ -177,7 +183,7 @@ def test_due_rules_are_named_and_can_be_paused(new_server):
     assert "past" in command(new, "lifecycle", bucket)
     assert count(new, bucket) == 3
     new.environ = {}
-    wait_until_mended(new.restart())
+    wait_until_resolved(new.restart())
     wait_for(lambda: count(new, bucket) == 1)
 
 

@@ -18,7 +18,7 @@ from tests.faults.status.test_disk_problems import can_mount, small_disk
 from tests.support.accounts import FIRST
 from tests.support.commands import run
 from tests.support.encryption import MIB, content, encrypting_server
-from tests.support.status_client import acknowledge, call, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, call, problems, wait_for_problem, wait_until_resolved
 from tests.support.stored_snapshots import LARGE, on_store
 from tests.support.waiting import wait_for
 
@@ -84,7 +84,7 @@ def test_failed_read_of_a_snapshot_names_the_snapshot(tmp_path):
             lambda: [problem["id"] for problem in problems(server)] == ["damaged-object:photos@monday/b"]
         )
         call(server, "DELETE", "buckets", "photos", "snapshots", "monday")
-        wait_until_mended(server)
+        wait_until_resolved(server)
     finally:
         server.kill()
 
@@ -180,7 +180,7 @@ if can_mount():
                 for table in ("blobs", "bucket_copies", "copied_keys"):
                     assert server.rows(f"SELECT * FROM {table}") == []
                 acknowledge(server, "copy-given-up")
-                wait_until_mended(server)
+                wait_until_resolved(server)
                 server.s3.put_object(Bucket="photos", Key="new", Body=content(MIB))
                 server.run("scrub")
             finally:

@@ -6,7 +6,7 @@ from tests.support.accounts import FIRST
 from tests.support.commands import run
 from tests.support.encryption import refused
 from tests.support.jobs import ACCOUNT, TAGGING, arn, generated, job_server
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 
 DISABLED, ENABLED = {"disabled": ["jobs"]}, {"disabled": []}
 NO_RUNNER = "from bleepstore_features.jobs import runner; runner.Runner.statuses = ('none',)"
@@ -72,7 +72,7 @@ def test_jobs_cannot_be_created_or_confirmed_and_cancelling_ends_the_problem(ser
         control.update_job_priority(**named, Priority=2)
     control.update_job_status(**named, RequestedJobStatus="Cancelled")
     assert server.jobs.wait(job)["Status"] == "Cancelled"
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
     # The tags of buckets are also a part of S3 Control, but not of this feature.
     tags = [{"Key": "team", "Value": "photos"}]

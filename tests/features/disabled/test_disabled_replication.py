@@ -17,7 +17,7 @@ from tests.support.replication import (
     wait_until_sent,
 )
 from tests.support.short_patience import IMPATIENT
-from tests.support.status_client import call, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import call, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -81,4 +81,4 @@ def test_rules_are_refused_but_can_be_read_and_deleted_and_old_problems_end(serv
     [stored] = s3.get_bucket_replication(Bucket="source")["ReplicationConfiguration"]["Rules"]
     assert stored["ID"] == "to-far-1"
     s3.delete_bucket_replication(Bucket="source")
-    wait_until_mended(server)
+    wait_until_resolved(server)

@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 from tests.support.accounts import FIRST, Account
 from tests.support.encryption import encrypting_server, refused
 from tests.support.server import ServerProcess
-from tests.support.status_client import call, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import call, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 REPORTS = ["access_log", "analytics", "inventory"]
@@ -96,7 +96,7 @@ def test_disabled_features_refuse_new_configurations_and_keep_stored_ones(server
     s3.put_bucket_logging(Bucket="photos", BucketLoggingStatus={})
     assert "LoggingEnabled" not in s3.get_bucket_logging(Bucket="photos")
     shutil.rmtree(server.directory / "data" / "access-log")  # the lines of the requests before the restart
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full

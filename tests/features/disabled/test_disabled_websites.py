@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from tests.support.encryption import encrypting_server, refused
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import PATIENCE
 
 HOST = "www.site.example"
@@ -57,4 +57,4 @@ def test_configuration_is_refused_but_can_be_read_and_deleted(server):
         server.s3.put_bucket_website(Bucket="site", WebsiteConfiguration=WEBSITE)
     assert server.s3.get_bucket_website(Bucket="site")["IndexDocument"] == WEBSITE["IndexDocument"]
     server.s3.delete_bucket_website(Bucket="site")
-    wait_until_mended(server)
+    wait_until_resolved(server)

@@ -10,7 +10,7 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.notifications import follow, set_webhook, waiting_events
 from tests.support.replication import versioned_bucket
 from tests.support.short_patience import IMPATIENT, PATIENT
-from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -41,7 +41,7 @@ def test_failing_target_is_a_problem_across_a_restart_until_it_works(server, web
         (problem["id"], problem["since"])
     ]
     webhook.answer = lambda bucket, key: 200
-    wait_until_mended(server)
+    wait_until_resolved(server)
     assert webhook.keys("photos") == ["cat"]
     wait_for(lambda: not server.rows(STORED))
 
@@ -97,11 +97,11 @@ def test_rules_of_a_removed_target_are_one_problem_for_each_account(server, webh
     listed = problems(server.restart(notifications={}))
     assert len(orphaned := [problem for problem in listed if problem["kind"] == ORPHANED]) == 2
     assert sum("and 2 more" in problem["text"] for problem in orphaned) == 1
-    wait_until_mended(server, FAILING)
+    wait_until_resolved(server, FAILING)
     server.s3.put_bucket_notification_configuration(Bucket="photos", NotificationConfiguration={})
     assert len(problems(server)) == 1
     webhook.answer = lambda bucket, key: 200
-    wait_until_mended(server.restart(notifications=configured))
+    wait_until_resolved(server.restart(notifications=configured))
     wait_for(lambda: webhook.keys("photos") == ["cat"])
 
 

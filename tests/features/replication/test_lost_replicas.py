@@ -21,7 +21,7 @@ from tests.support.replication import (
     wait_until_sent,
 )
 from tests.support.short_patience import IMPATIENT
-from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -79,7 +79,7 @@ class Sites:
 
     def wait_until_equal(self):
         wait_for(lambda: exact_histories(self.far.s3, "copy") == exact_histories(self.near.s3, "photos"))
-        wait_until_mended(self.near)
+        wait_until_resolved(self.near)
 
 
 @pytest.fixture
@@ -161,7 +161,7 @@ def test_new_bucket_of_the_same_server_is_filled(start):
     assert [problem["kind"] for problem in problems(server)] == ["replication-rule-without-target"]
     versioned_bucket(s3, "copy")
     wait_for(lambda: exact_histories(s3, "copy") == exact_histories(s3, "photos"))
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 def test_copy_that_a_client_deletes_at_a_running_bleepstore_stays_deleted(sites):
@@ -171,7 +171,7 @@ def test_copy_that_a_client_deletes_at_a_running_bleepstore_stays_deleted(sites)
     both.far.s3.delete_object(Bucket="copy", Key="b", VersionId=newest)
     both.wait_for_probes()
     both.far.restart()
-    wait_until_mended(both.near)
+    wait_until_resolved(both.near)
     both.wait_for_probes()
     assert (list(histories(both.far.s3, "copy")), problems(both.near)) == (["a"], [])
 
@@ -192,7 +192,7 @@ def test_refill_leaves_out_versions_that_the_target_has_expired(sites):
     sent = len(both.faults.seen)
     both.restore()
     wait_for(lambda: kept() == {"photo": 1, "other": 2})
-    wait_until_mended(both.near)
+    wait_until_resolved(both.near)
     assert {request.target for request in both.faults.seen[sent:] if request.method == "PUT"} == {
         "/copy/other"
     }
@@ -207,7 +207,7 @@ def test_old_versions_wait_for_the_operator_if_lifecycle_rules_cannot_be_read(si
     both.faults.arm(lambda request: request.answer(403, {}), times=10**6, target="lifecycle")
     both.restore()
     assert wait_for_problem(both.near, "replica-incomplete")["subject"] == "far"
-    wait_until_mended(both.near, FILLING)
+    wait_until_resolved(both.near, FILLING)
     assert Checked(both.near, "photos", repair=True).kinds == [("missing", "old")]
     acknowledge(both.near, "replica-incomplete")
     both.wait_until_equal()
@@ -229,7 +229,7 @@ def test_other_server_is_filled_after_it_lost_the_newest_copies_and_then_all(sta
                 remote.delete_object(Bucket="copy", Key=version["Key"], VersionId=version["VersionId"])
             server.start()
             wait_for(lambda: histories(remote, "copy").keys() == {"a", "b"})
-            wait_until_mended(server)
+            wait_until_resolved(server)
             assert Checked(server, "photos").findings == []
         server.kill()
         remote.close()

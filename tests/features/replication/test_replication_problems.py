@@ -8,7 +8,7 @@ from tests.features.replication.checked_buckets import Checked, put
 from tests.support.encryption import MODES
 from tests.support.replication import put_rules, rule, set_targets, status, target, versioned_bucket
 from tests.support.short_patience import IMPATIENT, PATIENT
-from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
@@ -44,7 +44,7 @@ def test_target_that_is_down_is_one_problem_for_all_buckets_until_it_works(start
     server.prelude = PATIENT
     assert [problem["id"] for problem in problems(server.restart())] == [f"{FAILING}:far"]
     far.start()
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 def test_local_target_without_versioning_is_a_problem_of_its_account(start):
@@ -56,7 +56,7 @@ def test_local_target_without_versioning_is_a_problem_of_its_account(start):
     problem = wait_for_problem(server, FAILING)
     assert (problem["subject"][-2:], "versioning enabled" in problem["text"]) == ("/*", True)
     server.s3.put_bucket_versioning(Bucket=copy, VersioningConfiguration={"Status": "Enabled"})
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 def test_rule_of_a_removed_target_is_a_problem_until_it_is_deleted(start, server):
@@ -79,7 +79,7 @@ def test_failed_version_is_a_problem_until_it_is_repaired(start):
     assert f"{source} to {copy}, such as 'secret\\nkey': AccessDenied" in text
     server.s3.delete_bucket_policy(Bucket=copy)
     Checked(server, source, repair=True)
-    wait_until_mended(server)
+    wait_until_resolved(server)
     wait_for(lambda: status(server.s3, source, "secret\nkey") == "COMPLETED")
 
 

@@ -32,7 +32,7 @@ from tests.modes.cluster.shortened_log import (
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import wait_until_mended
+from tests.support.status_client import wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
@@ -108,7 +108,7 @@ def test_node_with_empty_disk_joins_a_restarted_log_of_nodes_with_workers(tmp_pa
         intact.lose_disk()
         start(intact)
         check_all_writes(nodes)
-        wait_until_mended(intact, timeout=2 * TIMEOUT)
+        wait_until_resolved(intact, timeout=2 * TIMEOUT)
 
 
 @pytest.mark.parametrize("count", [1, 2, 5])

@@ -22,7 +22,7 @@ from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.commands import run_command
 from tests.support.query_calls import connect as connect_client
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
@@ -60,8 +60,8 @@ def zero(node: Node, part: slice) -> None:
     database(node).write_bytes(data)
 
 
-def check_mended(node: Node) -> None:
-    wait_until_mended(node)
+def check_repaired(node: Node) -> None:
+    wait_until_resolved(node)
     s3 = client(node)
     s3.put_object(Bucket="bucket", Key=KEYS[0], Body=KEYS[0].encode())
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="bucket")["Contents"]] == KEYS
@@ -86,7 +86,7 @@ def test_node_copies_database_after_scrub_found_a_changed_key(nodes: list[Node])
     scrub = run_command("scrub", node.directory / "data", "--config", node.configure())
     assert scrub.returncode == 1, scrub.stdout + scrub.stderr
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
 
 
 @pytest.mark.full
@@ -97,7 +97,7 @@ def test_node_copies_database_after_a_read_found_damage(nodes: list[Node]) -> No
     node.start()
     assert Wire(node).ask("GET", f"/bucket/{KEYS[0]}").status in (200, 500, 503)
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
 
 
 @pytest.mark.full
@@ -123,7 +123,7 @@ def test_node_with_flipped_rights_allows_nothing_and_copies_database(
             users = connect_client(node.url, "iam", FIRST).list_users()["Users"]
             assert "anna" in [user["UserName"] for user in users]
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
     assert {Wire(node).ask("GET", f"/bucket/{KEYS[0]}?tagging").status for _ in range(10)} == {403}
 
 
@@ -134,7 +134,7 @@ def test_node_copies_database_after_an_entry_met_damage(nodes: list[Node]) -> No
     flip(node, "current", KEYS[1])
     node.start()
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
 
 
 @pytest.mark.parametrize(
@@ -149,7 +149,7 @@ def test_node_that_cannot_open_its_database_gets_it_from_the_others(nodes: list[
     zero(node, page_of(node, table) if table else slice(0, 4096))
     node.start()
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
     assert Path(f"{database(node)}-node").read_text() == identity
 
 
@@ -169,7 +169,7 @@ def test_node_with_damaged_write_ahead_log_gets_the_database_from_the_others(nod
     flip_bit(log, last.at + 2000)
     node.start()
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
-    check_mended(node)
+    check_repaired(node)
 
 
 @pytest.mark.full
@@ -186,5 +186,5 @@ def test_log_server_with_damaged_snapshot_is_a_problem_until_its_files_are_delet
     node.stop()
     shutil.rmtree(log_folder(node))
     node.start()
-    check_mended(node)
+    check_repaired(node)
     wait_for(lambda: len((node.status()["log"] or {}).get("members", ())) == 3, "third copy of the log")

@@ -7,7 +7,7 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.encryption import refused
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
-from tests.support.status_client import call, problems, wait_until_mended
+from tests.support.status_client import call, problems, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
@@ -65,7 +65,7 @@ def test_dialect_stays_in_a_copied_database_an_export_and_a_node_that_leaves(tmp
             database.write(bytes(4096))
         node.start()
         wait_for(lambda: node.log_lines("metadata of this node was replaced"), "the copy", PATIENCE)
-        wait_until_mended(node)
+        wait_until_resolved(node)
         client(node).put_object(Bucket="bucket", Key="/a", Body=b"a")
         assert node.keys("bucket") == ["a"]
         assert cluster(node, "export", str(tmp_path / "exported/data"))[0] == 0

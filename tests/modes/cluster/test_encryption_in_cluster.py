@@ -20,7 +20,7 @@ from tests.faults.durability.blob_files import rows
 from tests.support.cluster.cluster_nodes import Node, running
 from tests.support.encryption import KEY, key_file
 from tests.support.server import ServerProcess
-from tests.support.status_client import wait_until_mended
+from tests.support.status_client import wait_until_resolved
 from tests.support.stored_versions import (
     BEHIND_PROXY,
     BUCKET,
@@ -103,7 +103,7 @@ def test_node_with_a_damaged_data_key_copies_the_database(cluster: Cluster) -> N
         database.execute("UPDATE keys SET wrapped = zeroblob(68) WHERE kms_key = ''")
     node.start()
     cluster.wait_until_equal()
-    wait_until_mended(node)
+    wait_until_resolved(node)
     cluster.check()
 
 

@@ -18,7 +18,7 @@ from tests.support.cluster import slow_join
 from tests.support.cluster.cluster_nodes import PORT, Node, client
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -160,7 +160,7 @@ def test_hold_is_given_up_and_reported_if_a_keeper_is_nearly_full(tmp_path: Path
             assert len(problems(third, "log-not-kept")) == 1
             assert f"no longer kept for node {new.name}" in first.log.read_text()
         check_joined(new, keys, copies=2)
-        wait_until_mended(first, "log-not-kept")
+        wait_until_resolved(first, "log-not-kept")
 
 
 @pytest.mark.full

@@ -13,7 +13,7 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.dated_certificates import write_certificate
 from tests.support.encryption import key_file
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, status, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, status, wait_for_problem, wait_until_resolved
 from tests.support.stored_versions import Command
 from tests.support.waiting import wait_for
 
@@ -90,7 +90,7 @@ def test_node_without_a_key_is_not_ready_unless_all_nodes_lack_it(nodes, file, k
     def wait_for_readiness(*expected):
         wait_for(lambda: tuple(map(is_ready, nodes)) == expected, f"readiness {expected}")
 
-    wait_until_mended(nodes[0])
+    wait_until_resolved(nodes[0])
     (nodes[2].directory / file).rename(nodes[2].directory / "away")
     assert wait_for_problem(nodes[0], kind)["node"] == name_of(nodes[2])
     wait_for_readiness(True, True, False)
@@ -100,13 +100,13 @@ def test_node_without_a_key_is_not_ready_unless_all_nodes_lack_it(nodes, file, k
     wait_for_readiness(True, True, True)
     for node in nodes:
         (node.directory / "away").rename(node.directory / file)
-    wait_until_mended(nodes[0])
+    wait_until_resolved(nodes[0])
     wait_for_readiness(True, True, True)
 
 
 def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     first, second, third = nodes
-    wait_until_mended(first)
+    wait_until_resolved(first)
     names, before = [name_of(node) for node in nodes], generations(first)
     add_key(first)
     copy_key(first, second)
@@ -119,12 +119,12 @@ def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     assert "nodes" not in Command(first, "key", "rotate").finish()
     assert generations(first) != before
     check_reads_and_writes(nodes)
-    wait_until_mended(first)
+    wait_until_resolved(first)
 
 
 def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     first, second, third = nodes
-    wait_until_mended(first)
+    wait_until_resolved(first)
     name = name_of(third)
     third.stop()
     check_reads_and_writes([first])  # the others have a leader again
@@ -140,7 +140,7 @@ def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     third.start()
     assert wait_for_problem(first, "root-key")["node"] == name
     copy_key(first, third)
-    wait_until_mended(first)
+    wait_until_resolved(first)
     check_reads_and_writes(nodes)
 
 
@@ -171,4 +171,4 @@ def test_certificate_of_the_cluster_is_a_problem_until_each_node_has_restarted(t
             node.launch()
         for node in nodes:
             node.wait_until_ready()
-        wait_until_mended(nodes[0], "certificate-expiring")
+        wait_until_resolved(nodes[0], "certificate-expiring")

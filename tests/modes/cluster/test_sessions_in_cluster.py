@@ -35,7 +35,7 @@ from tests.support.query_calls import add_access_key, connect, request_session
 from tests.support.releases.archives import feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -124,7 +124,7 @@ def test_node_with_another_key_file_refuses_the_keys_and_is_a_problem(nodes, key
     assert (problem["node"], keys["chosen"].user in problem["text"]) == (node_id(third), True)
     write_key_files([third])
     assert reads_of_all(third.url, keys) == WORKING
-    wait_until_mended(first, "user-key-file")
+    wait_until_resolved(first, "user-key-file")
 
 
 @pytest.mark.full

@@ -19,7 +19,7 @@ from tests.modes.cluster.shortened_log import (
 from tests.release.pages.help_examples import shell_of
 from tests.support.cluster.cluster_commands import cluster
 from tests.support.cluster.cluster_nodes import PORT, client, running
-from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
@@ -42,7 +42,7 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
         check_all_writes([intact, damaged, behind])
         kept = [any(node.directory.rglob("metadata.db-replaced")) for node in (intact, damaged, behind)]
         assert (sum(kept), kept[2]) == (2, True)
-        wait_until_mended(behind)
+        wait_until_resolved(behind)
         code, text = restart_log(behind)
         assert (code, "the log works" in text) == (2, True), text
 
@@ -59,7 +59,7 @@ def test_node_that_was_down_follows_the_restarted_log(tmp_path: Path) -> None:
         start(behind, intact)
         wait_for(lambda: all(node["in_service"] for node in intact.status()["nodes"]), "service", TIMEOUT)
         check_all_writes([intact, damaged, behind])
-        wait_until_mended(intact)
+        wait_until_resolved(intact)
 
 
 def test_log_is_restarted_although_peers_names_former_nodes(tmp_path):

@@ -19,7 +19,7 @@ from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import wait_until_mended
+from tests.support.status_client import wait_until_resolved
 from tests.support.stored_versions import client as impatient_client
 from tests.support.waiting import wait_for
 
@@ -170,7 +170,7 @@ def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses
         old, second, third = nodes
         keys = fill(nodes, 24)
         wait_until_green(second)
-        wait_until_mended(second)
+        wait_until_resolved(second)
         code, text = cluster(second, "drain", node_id(third))
         assert (code, f"{node_id(old)}: runs a release that cannot drain" in text) == (2, True), text
         third.kill()

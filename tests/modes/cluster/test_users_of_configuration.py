@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, wait_for_problem, wait_until_mended
+from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -65,7 +65,7 @@ def test_users_wait_for_an_older_node_while_the_cluster_serves(tmp_path):
         old.stop()
         old.code = {}
         old.start()
-        wait_until_mended(new, "users-not-applied")
+        wait_until_resolved(new, "users-not-applied")
         for node in nodes:
             wait_for(lambda node=node: signs(node), "the user")
         assert [node.tracebacks for node in nodes] == [[], [], []]

@@ -13,7 +13,13 @@ from tests.modes.folders.folder_server import folder_server, new_folder, share_o
 from tests.modes.folders.scanned import HELD_SCANS, QUICK_ROUNDS, WITHOUT_PRIVILEGES, listed, md5
 from tests.modes.folders.unscanned import WITHOUT_SCANS, started
 from tests.support.notifications import follow, set_webhook, webhook  # noqa: F401 - a fixture
-from tests.support.status_client import problems, status, status_command, wait_for_problem, wait_until_mended
+from tests.support.status_client import (
+    problems,
+    status,
+    status_command,
+    wait_for_problem,
+    wait_until_resolved,
+)
 from tests.support.waiting import wait_for
 
 MIB = 1024 * 1024
@@ -151,7 +157,7 @@ def test_unreadable_files_are_listed_and_reported_and_their_rows_stay(server, fo
     wait_for(lambda: list(listed(server, folder.name)) == ["closed/file", "secret", "zebra"])
     (folder / "closed").chmod(0o755)
     (folder / "secret").unlink()
-    wait_until_mended(server, "files-unreadable")
+    wait_until_resolved(server, "files-unreadable")
 
 
 @pytest.mark.full
@@ -185,7 +191,7 @@ def test_lost_bucket_keeps_its_rows_until_rescan_accepts_that(own_server):
     assert listed(server, "second") is None
     write(files[1])
     wait_for(lambda: listed(server, "second"))
-    wait_until_mended(server)
+    wait_until_resolved(server)
 
 
 @pytest.mark.full
@@ -253,4 +259,4 @@ def test_scan_that_hangs_is_a_problem(own_server, tmp_path):
     hold = write(tmp_path / f"hold-{new_folder(server).name}")
     assert hold.name.removeprefix("hold-") in wait_for_problem(server, "scan-stalled")["text"]
     hold.unlink()
-    wait_until_mended(server, "scan-stalled")
+    wait_until_resolved(server, "scan-stalled")
