@@ -177,6 +177,15 @@ async def test_streams_are_sent_with_their_length_or_chunked(serve: Any) -> None
     assert [s.closed for s in streams] == [1, 1, 1]
 
 
+async def test_empty_first_piece_does_not_end_a_chunked_reply(serve: Any) -> None:
+    async def answer(x: Exchange) -> Reply:
+        return Reply(body=Stream(b"", b"abc"))
+
+    async with serve(answer) as wire:
+        _, _, body = parse(await wire.send(GET))
+    assert body == b"3\r\nabc\r\n0\r\n\r\n"
+
+
 @pytest.mark.parametrize("length", [None, 6])
 async def test_a_stream_that_fails_never_looks_complete(serve: Any, length: int | None, caplog: Any) -> None:
     stream = Stream(b"abc", b"def", then=ValueError("damaged"))

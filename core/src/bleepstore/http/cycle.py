@@ -445,7 +445,7 @@ class RequestCycle:
             self._reply_left -= len(data)
             if self._reply_left < 0:
                 raise RuntimeError("the reply is longer than its Content-Length")
-        if self._chunked:
+        if self._chunked and data:  # an empty chunk would end the reply
             data = b"%x\r\n%b\r\n" % (len(data), data)
 
         head = self._head
