@@ -258,6 +258,26 @@ async def test_failed_commit_makes_the_writer_read_only_and_is_not_tried_again(s
     assert watched.begun == 1
 
 
+async def test_failed_commit_ends_the_single_retries_of_its_group(start: Any) -> None:
+    writer, watched = await start()
+    first = await watched.hold(writer, put(0))
+    # The repeated blob breaks the group, so each of its commands gets its own transaction.
+    rest = [writer.submit(put(1, blob="blob-0")), writer.submit(put(2)), writer.submit(put(3))]
+    execute = watched.execute
+
+    def fail_next_commit(sql: str, *values: Any) -> sqlite3.Cursor:
+        if sql != "COMMIT":
+            return execute(sql, *values)
+        watched.execute = execute
+        execute("ROLLBACK")  # SQLite may do this after an I/O error
+        raise sqlite_error(sqlite3.SQLITE_IOERR_FSYNC)
+
+    watched.execute = fail_next_commit
+    watched.go.set()
+    outcomes = [type(outcome) for outcome in await settled(first, *rest)]
+    assert outcomes == [Committed, MetadataUnavailable, MetadataUnavailable, MetadataBusy]
+
+
 async def test_full_disk_in_a_commit_changes_nothing_and_the_writer_goes_on(start: Any) -> None:
     writer, watched = await start()
     first = await watched.hold(writer, put(0))

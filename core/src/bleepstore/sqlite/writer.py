@@ -242,6 +242,10 @@ class Writer(CommandQueue):
 
     def _retry(self, jobs: list[QueuedCommand], *, space_released: bool = False) -> None:
         """Apply and commit rolled-back jobs in a new transaction."""
+        if self.refusal is not None:  # the commit of an earlier job of the same group has failed
+            _refuse(jobs, MetadataBusy(self.refusal))
+            return
+
         _clear_outcomes(jobs)
         if self._begin(jobs):
             self._apply_and_commit(jobs, space_released=space_released)
