@@ -1,5 +1,7 @@
 """The daily check of a target, and the spot check of each run."""
 
+from dataclasses import replace
+
 import pytest
 from bleepstore._time_units import DAY
 from bleepstore.storage import Unavailable
@@ -251,3 +253,15 @@ def test_each_file_has_one_turn_in_the_days_of_a_share(share, days):
 def test_invalid_share_is_refused(share):
     with pytest.raises(ValueError, match="check_share: expected a share"):
         BackupSettings(check_share=share)
+
+
+@pytest.mark.parametrize("size", [0, 1])
+async def test_blob_truncated_before_its_first_check_is_sent_again(store, target, size):
+    store.section["check_share"] = "0%"
+    await store.back_up()
+    name = await store.put("a")
+    await store.back_up(1)
+    intact = target.objects[name]
+    target.objects[name] = replace(intact, data=intact.data[:size])
+    await store.later()
+    assert len(target.objects[name].data) == len(intact.data)

@@ -158,11 +158,15 @@ class BlobCheck:
 
         # A new file has no earlier size, so it is compared with its blob in the store.
         if self._store and tables.value("SELECT 1 FROM listed WHERE name NOT IN (SELECT name FROM sizes)"):
-            async for new_blobs in stored_blobs(self._database, lambda name: tables.value(_NEW_SIZE, name)):
+            async for new_blobs in stored_blobs(self._database, is_wanted=self._is_new):
                 names = await self._with_unexpected_size(new_blobs)
                 tables.run_for_names("INSERT OR IGNORE INTO chosen VALUES (?)", names)
 
         tables.run("DELETE FROM chosen WHERE name NOT IN needed OR name NOT IN (SELECT name FROM listed)")
+
+    def _is_new(self, name: bytes) -> bool:
+        """Whether a blob is listed, and no earlier check has seen it. Its file may be empty."""
+        return self._tables.value(_NEW_SIZE, name) is not None
 
     async def _with_unexpected_size(self, blobs: Sequence[Blob]) -> list[bytes]:
         """The names of the blobs whose files would get a different size if they were sent now."""
