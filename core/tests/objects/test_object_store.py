@@ -82,6 +82,14 @@ async def test_put_stores_content_and_attributes(store, bucket, objects, content
     assert record.properties.owner == bucket.owner
 
 
+@pytest.mark.parametrize("content", [b"small", LARGE], ids=["small", "large"])
+async def test_read_with_start_and_without_length_yields_the_rest(store, bucket, objects, content):
+    await objects.put(bucket, "key", content, **store.stamp(), content_type="text/plain")
+    _, record = await store.engine.object(bucket.name, "key", data=True)
+    pieces = [piece async for piece in objects.read(record, 2)]
+    assert b"".join(pieces) == content[2:]
+
+
 async def test_put_for_another_account_has_its_owner(store, bucket, objects):
     await objects.put(bucket, "log", b"line", **store.stamp(), content_type="text/plain", owner="another")
     assert (await store.object(bucket, "log")).properties.owner == "another"

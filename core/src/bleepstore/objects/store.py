@@ -426,9 +426,9 @@ class ObjectStore(ABC):
         length: int | None = None,
         customer_key: CustomerKey | None = None,
     ) -> AsyncGenerator[bytes, None]:
-        """Yield ``length`` bytes from ``start``, by default all. Raises the errors of :meth:`open`."""
+        """Yield ``length`` bytes from ``start``, by default the rest. Raises the errors of :meth:`open`."""
         if length is None:
-            length = found.size
+            length = max(found.size - start, 0)
         body = await self.open(found, start, length, customer_key)
         if isinstance(body, bytes):
             yield body
