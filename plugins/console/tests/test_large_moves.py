@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from bleepstore.client import Client, ClientError, HttpTransport
 from bleepstore.secret import Secret
-from bleepstore_console.moving import journal, plan, remembered, transfer
+from bleepstore_console.moving import journal, moves, plan, transfer
 from bleepstore_console.moving.plan import read_plan
 from bleepstore_console.moving.reversal import Reversal
 from bleepstore_console.moving.transfer import Transfer
@@ -174,13 +174,13 @@ def test_failing_server_stops_the_move(run):
 def test_person_has_few_operations_and_keeps_the_running_ones():
     session = SimpleNamespace(notes={})
     session.person = SimpleNamespace(sessions={"token": session})
-    for number in range(remembered.MAX_OPERATIONS + 1):
+    for number in range(moves.MAX_OPERATIONS + 1):
         state = "ended" if number == 1 else "running"
-        remembered.remember(session, SimpleNamespace(id=number, state=state, memory=0))
+        moves._remember(session, SimpleNamespace(id=number, state=state, memory=0))
     with pytest.raises(ClientError, match="no longer knows"):
-        remembered.recall(session, 1)
+        moves._recall(session, 1)
     with pytest.raises(ClientError, match="too many moves"):
-        remembered.remember(session, SimpleNamespace(id="further", state="new", memory=0))
+        moves._remember(session, SimpleNamespace(id="further", state="new", memory=0))
 
 
 @pytest.mark.full

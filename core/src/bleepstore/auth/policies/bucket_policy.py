@@ -111,7 +111,7 @@ def _read(document: bytes, bucket: str, principals: _Principals, dialect: Dialec
         statement = read_statement(item)
         if dialect.bucket_policy_for_users:
             return statement
-        # In this dialect, allows and denies for everyone do not apply to the root account and its users.
+        # In this dialect, no allow applies to the root account and its users, nor does a deny for everyone.
         is_for_everyone = EVERYONE in statement.principals and not statement.not_principal
         return replace(statement, skips_first_account=statement.allow or is_for_everyone)
 

@@ -11,8 +11,8 @@ The last two hex digits of a blob's name select its *slice*. The slice and the l
 - A deletion removes only this node's copy, because each node deletes its own garbage.
 
 A write is *in flight* until it is committed or discarded, and is *abandoned* if its process has died before
-that. Recovery asks for the abandoned writes, and deletes those that the metadata does not know. Only such a
-deletion removes the copies on all nodes. While any node does not answer, no write counts as abandoned.
+that. Recovery asks for the abandoned writes, and deletes those that the metadata does not know.
+Only for such a write does ``delete`` remove the copies on all nodes. While any node does not answer, no write counts as abandoned.
 """
 
 from __future__ import annotations
