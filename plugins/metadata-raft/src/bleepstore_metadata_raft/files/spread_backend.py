@@ -12,7 +12,8 @@ The last two hex digits of a blob's name select its *slice*. The slice and the l
 
 A write is *in flight* until it is committed or discarded, and is *abandoned* if its process has died before
 that. Recovery asks for the abandoned writes, and deletes those that the metadata does not know.
-Only for such a write does ``delete`` remove the copies on all nodes. While any node does not answer, no write counts as abandoned.
+Only for such a write does ``delete`` remove the copies on all nodes. While any node does not answer, no write
+counts as abandoned.
 """
 
 from __future__ import annotations
