@@ -87,8 +87,8 @@ class ConnectionLimit:
     def _count(self) -> dict[Holder, list[Counted]]:
         """Idle connections are closed first, the oldest of them first. Then the newest busy ones."""
         if monotonic() >= self._next_count or not self._by_holder:
-            busy = [one for one in self._admitted if one.is_busy]
-            idle = [one for one in reversed(self._admitted) if not one.is_busy]
+            busy = [connection for connection in self._admitted if connection.is_busy]
+            idle = [connection for connection in reversed(self._admitted) if not connection.is_busy]
             self._by_holder = {}
             for connection in (*busy, *idle):
                 self._by_holder.setdefault(connection.holder, []).append(connection)

@@ -1,9 +1,22 @@
-"""Computes the digests of a body while it is received, and compares them with those that the client sent.
+"""Computes the digests of a body while it is received, and compares them with those that the client sent."""
 
-:meth:`Digests.absorb` is called for each piece in order: on the event loop for small pieces, in a thread for
-large ones. It never raises, because the exception of a thread could get lost if the request is cancelled.
-:meth:`Digests.check` raises the first error instead.
-"""
+# A client can *declare* up to three digests of a body. Each mismatch refuses the request:
+#
+#     x-amz-content-sha256    XAmzContentSHA256Mismatch
+#     Content-MD5             BadDigest
+#     x-amz-checksum-*        BadDigest. This is the *checksum*, such as a CRC32.
+#
+# The *scheme* is the encoding of the body: plain, or divided into *chunks* by the client. Chunks can be
+# followed by *trailers*, which are headers after the body, and can carry the checksum. Chunks and trailers
+# can have signatures. A *piece* is a part of the decoded body as the server reads it, regardless of chunks.
+#
+# The steps for one body:
+#
+# 1. `read_declared` parses the headers. It refuses malformed or conflicting ones before the body is read.
+# 2. `Digests.absorb` gets each piece in order: on the event loop for small pieces, in a thread for large
+#    ones. It never raises, because the exception of a thread could get lost if the request is cancelled.
+#    It records the first wrong signature of a chunk, and `Digests.check` raises that error.
+# 3. `Digests.verify` checks the trailers and compares the digests. Only then may the body be trusted.
 
 from __future__ import annotations
 
@@ -49,12 +62,14 @@ def read_declared(headers: Mapping[str, str], scheme: Scheme, *, checksums: bool
     sha256 = headers.get("x-amz-content-sha256")
     if sha256 is not None and (scheme is not PLAIN or len(sha256) != 64):
         sha256 = None  # UNSIGNED-PAYLOAD and STREAMING-*. The authenticator refuses invalid values.
+
     md5 = None
     if "content-md5" in headers:
         md5 = _content_md5(headers["content-md5"])
+
     algorithm = None
     value = None
-    trailers = _announced(headers, scheme)
+    trailers = _announced_trailers(headers, scheme)
     if checksums:
         algorithm, value = _checksum(headers, trailers)
     return Declared(sha256, md5, algorithm, value, trailers)
@@ -64,7 +79,7 @@ def _content_md5(text: str) -> bytes:
     try:
         digest = base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError):
-        digest = b""
+        digest = b""  # refused below
     if len(digest) != 16:
         error = S3Error("InvalidDigest")
         error.elements["Content-MD5"] = text[:256]
@@ -72,43 +87,55 @@ def _content_md5(text: str) -> bytes:
     return digest
 
 
-def _announced(headers: Mapping[str, str], scheme: Scheme) -> frozenset[str]:
+def _announced_trailers(headers: Mapping[str, str], scheme: Scheme) -> frozenset[str]:
     text = headers.get("x-amz-trailer")
     if text is None:
         return frozenset()
+
     names = frozenset(name.strip().lower() for name in text.split(","))
-    if not scheme.trailers or not names <= HEADERS.keys():
+    are_all_checksums = names <= HEADERS.keys()
+    if not scheme.trailers or not are_all_checksums:
         raise S3Error("InvalidRequest", "The value specified in the x-amz-trailer header is not supported")
     return names
 
 
 def _checksum(headers: Mapping[str, str], trailers: frozenset[str]) -> tuple[str | None, bytes | None]:
-    asked = headers.get("x-amz-sdk-checksum-algorithm")
-    if asked is None and not trailers and HEADERS.keys().isdisjoint(headers):
-        # A checksum with an unknown algorithm must be refused, not ignored. One search in all names is fast.
+    """The declared algorithm, if any, and its digest unless that follows in a trailer."""
+    # SDKs repeat the algorithm in this header. It is optional, but must agree with the checksum.
+    sdk_algorithm = headers.get("x-amz-sdk-checksum-algorithm")
+    if sdk_algorithm is None and not trailers and HEADERS.keys().isdisjoint(headers):
+        # A checksum with an unknown algorithm must be refused, or the client would believe it was verified.
+        # One search in the joined names saves most requests a loop over their headers.
         if PREFIX in " ".join(headers):
             _refuse_unknown(headers)
         return None, None
-    named = [name for name in HEADERS if name in headers]
-    if len(named) + len(trailers) > 1:
+
+    checksum_headers = [name for name in HEADERS if name in headers]
+    if len(checksum_headers) + len(trailers) > 1:
         raise S3Error(
             "InvalidRequest",
             "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.",
         )
-    if asked is not None:
-        asked = asked.upper()
-        if asked not in ALGORITHMS:
+
+    if sdk_algorithm is not None:
+        sdk_algorithm = sdk_algorithm.upper()
+        if sdk_algorithm not in ALGORITHMS:
             raise S3Error("InvalidRequest", "Value for x-amz-sdk-checksum-algorithm header is invalid.")
-        if not named and not trailers:
+        if not checksum_headers and not trailers:
             raise S3Error(
                 "InvalidRequest",
                 "x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* "
                 "or x-amz-trailer headers were found.",
             )
-    algorithm = HEADERS[named[0] if named else next(iter(trailers))]
-    if asked is not None and asked != algorithm:
+
+    # Exactly one header or trailer has a checksum now.
+    (checksum_name,) = checksum_headers or trailers
+    algorithm = HEADERS[checksum_name]
+    if sdk_algorithm is not None and sdk_algorithm != algorithm:
         raise S3Error("InvalidRequest", "Value for x-amz-sdk-checksum-algorithm header is invalid.")
-    return algorithm, parse_value(algorithm, headers[named[0]]) if named else None
+    if trailers:
+        return algorithm, None
+    return algorithm, parse_value(algorithm, headers[checksum_name])
 
 
 def _refuse_unknown(headers: Mapping[str, str]) -> None:
@@ -125,7 +152,10 @@ class _UncheckedChunks:
 
 
 UNCHECKED_CHUNKS: ChunkSigner = _UncheckedChunks()
-"""A lenient server for tests uses it if it does not know the secret key of the signatures."""
+"""Marks a body whose signatures a lenient server for tests cannot check, because it lacks the secret key.
+
+The caller then passes no signer to :class:`Digests`.
+"""
 
 
 class Digests:
@@ -133,12 +163,16 @@ class Digests:
 
     def __init__(self, declared: Declared, *, required: str | None, signer: ChunkSigner | None) -> None:
         self._declared = declared
-        self._md5 = hashlib.md5(usedforsecurity=False)
+        self._md5 = hashlib.md5(usedforsecurity=False)  # always computed, for the ETag
         self._sha256 = hashlib.sha256() if declared.sha256 else None
+
+        # The caller can require a checksum even if the client declares none. It is then only computed.
         algorithm = declared.algorithm or required
         self._checksummer: Checksummer | None = checksummer(algorithm) if algorithm else None
+
+        # The signer computes the signatures that the chunks and the trailers must have.
         self._signer = signer
-        self._chunk = hashlib.sha256() if signer is not None else None
+        self._chunk_hash = hashlib.sha256() if signer is not None else None
         self._fault: S3Error | None = None
         self.checksum: Checksum | None = None
         """The checksum of all bytes. Set by :meth:`verify`."""
@@ -160,18 +194,23 @@ class Digests:
             self._absorb_chunks(self._signer, data, piece.marks)
 
     def _absorb_chunks(self, signer: ChunkSigner, data: bytes, marks: list[tuple[int, str]]) -> None:
-        chunk = self._chunk
-        assert chunk is not None
+        chunk_hash = self._chunk_hash
+        assert chunk_hash is not None
         view = memoryview(data)
         start = 0
+        # Each signature depends on the previous one, so the signer must get each chunk once, and in order.
         for end, signature in marks:
-            chunk.update(view[start:end])
-            if not hmac.compare_digest(signer.chunk(chunk.digest()), signature):
+            chunk_hash.update(view[start:end])
+            expected = signer.chunk(chunk_hash.digest())
+            if not hmac.compare_digest(expected, signature):
                 self._fault = S3Error("SignatureDoesNotMatch")
                 return
-            chunk = self._chunk = hashlib.sha256()
+            chunk_hash = hashlib.sha256()
+            self._chunk_hash = chunk_hash
             start = end
-        chunk.update(view[start:])
+
+        # The remaining bytes belong to a chunk that ends in a later piece.
+        chunk_hash.update(view[start:])
 
     def check(self) -> None:
         """Raise the first error that :meth:`absorb` found."""
@@ -181,23 +220,29 @@ class Digests:
     def verify(self, trailers: Mapping[str, str], trailer_signature: str | None) -> None:
         """Compare the digests with the declared ones, after the last piece. Raises S3Error."""
         self.check()
+
+        # The trailers are verified before the checksum in them is used. An announced trailer must be present,
+        # or `_verify_checksum` would have nothing to compare and would accept the body.
         declared = self._declared
         if declared.trailers or trailers:
             self._verify_trailers(trailers, trailer_signature)
+
         if declared.sha256 is not None and self._sha256 is not None:
-            found = self._sha256.hexdigest()
-            if found != declared.sha256.lower():
+            computed = self._sha256.hexdigest()
+            if computed != declared.sha256.lower():
                 raise S3Error(
                     "XAmzContentSHA256Mismatch",
                     ClientComputedContentSHA256=declared.sha256,
-                    S3ComputedContentSHA256=found,
+                    S3ComputedContentSHA256=computed,
                 )
+
         if declared.md5 is not None and declared.md5 != self._md5.digest():
             raise S3Error(
                 "BadDigest",
                 ExpectedDigest=base64.b64encode(declared.md5).decode(),
                 CalculatedDigest=base64.b64encode(self._md5.digest()).decode(),
             )
+
         if self._checksummer is not None:
             self._verify_checksum(self._checksummer, trailers)
 
@@ -205,10 +250,13 @@ class Digests:
         digest = running.digest()
         algorithm = running.algorithm
         self.checksum = Checksum(algorithm=algorithm, value=base64.b64encode(digest).decode())
+
         expected = self._declared.value
         if expected is None and trailers:
             value = trailers.get(ALGORITHMS[algorithm].header)
-            expected = None if value is None else parse_value(algorithm, value, place="trailing header")
+            if value is not None:
+                expected = parse_value(algorithm, value, place="trailing header")
+
         if expected is not None and expected != digest:
             raise S3Error(
                 "BadDigest", f"The {algorithm} you specified did not match the calculated checksum."
@@ -219,6 +267,7 @@ class Digests:
             raise S3Error("MalformedTrailerError")
         if self._signer is None:
             return
+
         lines = "".join(f"{name}:{value}\n" for name, value in trailers.items())
         expected = self._signer.trailer(hashlib.sha256(lines.encode("latin-1")).digest())
         if signature is None or not hmac.compare_digest(expected.encode(), signature.encode("latin-1")):

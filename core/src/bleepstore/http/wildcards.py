@@ -141,8 +141,8 @@ class _ShortPieces:
             # The groups are atomic, so that a piece that was found is not searched again.
             expression = "".join(f"(?>.*?{_expression(piece)})" for piece in self._pieces)
             self._pattern = re.compile(expression, re.DOTALL)
-        found = self._pattern.match(text, at, end)
-        return -1 if found is None else found.end()
+        match = self._pattern.match(text, at, end)
+        return -1 if match is None else match.end()
 
 
 class _Piece:
@@ -169,8 +169,8 @@ class _Piece:
         """The end of the first match after ``at``, or -1."""
         if self._literal and (len(text) <= LONG_TEXT or self.size > LONG_PIECE):
             last = end - self.size + self._start + len(self._core)
-            found = self._compiled().search(text, at + self._start, last) if at + self.size <= end else None
-            return -1 if found is None else found.start() - self._start + self.size
+            match = self._compiled().search(text, at + self._start, last) if at + self.size <= end else None
+            return -1 if match is None else match.start() - self._start + self.size
         return _end_by_bits(self.text, text, at, end)
 
     def _compiled(self) -> re.Pattern[str]:
@@ -193,8 +193,8 @@ def _end_by_bits(piece: str, text: str, at: int, end: int) -> int:
             places = row if places < 0 else places & row
             if not places:
                 return -1
-    found = at + (places & -places).bit_length() - 1 + len(piece)
-    return found if found <= end else -1
+    piece_end = at + (places & -places).bit_length() - 1 + len(piece)
+    return piece_end if piece_end <= end else -1
 
 
 @lru_cache(maxsize=8)
@@ -230,8 +230,8 @@ class Names:
 
     def matching(self, patterns: Iterable[Wildcard]) -> set[str]:
         """The names that match one of the patterns."""
-        found = reduce(or_, map(self._reached, patterns), 0)
-        return {name for name, end in self._ends.items() if found & end}
+        reached = reduce(or_, map(self._reached, patterns), 0)
+        return {name for name, end in self._ends.items() if reached & end}
 
     def has_match(self, pattern: Wildcard) -> bool:
         return bool(self._reached(pattern))

@@ -164,22 +164,22 @@ def parse_value(algorithm: str, value: str, *, place: str = "header") -> bytes:
     return digest
 
 
-def upload_type(algorithm: str, asked: str | None) -> str:
+def upload_type(algorithm: str, requested: str | None) -> str:
     """The checksum type of a multipart upload: the requested type, or the default of the algorithm.
 
     Raises S3Error InvalidRequest if S3 does not support the type for this algorithm.
     """
     types = ALGORITHMS[algorithm].types
-    if asked is None:
+    if requested is None:
         return types[0]
-    if asked not in (COMPOSITE, FULL_OBJECT):
+    if requested not in (COMPOSITE, FULL_OBJECT):
         raise S3Error("InvalidRequest", "Value for x-amz-checksum-type header is invalid.")
-    if asked not in types:
+    if requested not in types:
         raise S3Error(
             "InvalidRequest",
-            f"The {asked} checksum type cannot be used with the {algorithm.lower()} checksum algorithm.",
+            f"The {requested} checksum type cannot be used with the {algorithm.lower()} checksum algorithm.",
         )
-    return asked
+    return requested
 
 
 def composite(algorithm: str, values: Sequence[str]) -> str:

@@ -61,12 +61,14 @@ class FileTree:
         while folder != self.root and folder not in self._folders:
             missing.append(folder)
             folder = folder.parent
-        for one in reversed(missing):
+        for missing_folder in reversed(missing):
             with contextlib.suppress(FileExistsError):
-                one.mkdir()
-            if not stat.S_ISDIR(one.lstat().st_mode):
-                raise NotADirectoryError(None, f"{one.relative_to(self.root)} exists and is not a directory")
-            self._folders.add(one)
+                missing_folder.mkdir()
+            if not stat.S_ISDIR(missing_folder.lstat().st_mode):
+                raise NotADirectoryError(
+                    None, f"{missing_folder.relative_to(self.root)} exists and is not a directory"
+                )
+            self._folders.add(missing_folder)
 
 
 async def _has_keys_below(metadata: MetadataEngine, bucket: BucketRecord, key: str) -> bool:
@@ -141,13 +143,13 @@ class Spelling:
 
     def probe(self, name: str) -> None:
         """Test the file system with a temporary file. ``name`` must be unused. Raises OSError."""
-        made = self._root / f"{name}-\u00c9"
-        made.touch(exist_ok=False)
+        probe_file = self._root / f"{name}-\u00c9"
+        probe_file.touch(exist_ok=False)
         try:
             others = (f"{name}-\u00e9", f"{name}-E\u0301")
             self.folds = any((self._root / other).exists() for other in others)
         finally:
-            made.unlink(missing_ok=True)
+            probe_file.unlink(missing_ok=True)
 
     def forget(self) -> None:
         """Free the memory for the names of the previous bucket."""
@@ -170,7 +172,7 @@ class Spelling:
 
 def _listed(folder: Path) -> dict[str, str]:
     with contextlib.suppress(OSError):
-        return {_folded(found.name): found.name for found in folder.iterdir()}
+        return {_folded(entry.name): entry.name for entry in folder.iterdir()}
     return {}
 
 

@@ -66,8 +66,8 @@ async def rekey_version(
     except (Refused, MetadataBusy, MetadataDamaged, MetadataFull):  # else the command may have been applied
         await _discard(written)
         raise
-    for one in written:
-        await one.settle()
+    for written_blob in written:
+        await written_blob.settle()
 
 
 def _labelled(bucket: str, record: ObjectRecord, key: ObjectKey, blobs: list[tuple[str, int]]) -> Target:

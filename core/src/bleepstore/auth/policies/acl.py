@@ -1,9 +1,26 @@
-"""Access control lists (ACLs): how they are stored, read from requests and written to replies.
+"""Access control lists (ACLs): how they are stored, read from requests and written to replies."""
 
-Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html
-An ACL is stored as compact JSON, ``[1, owner, [[grantee, permission], ...]]``, where a grantee is a
-canonical id or the URI of a group. E-mail grantees are stored as the account they name.
-"""
+# An ACL belongs to a bucket or an object. It has an owner and a list of *grants*. Each grant gives one
+# permission to a *grantee*: an account, named by its *canonical id*, or a group, named by its URI. This
+# module only converts and validates ACLs. It does not decide whether an ACL allows a request.
+#
+# A request sets an ACL in one of three ways:
+#
+# - The header `x-amz-acl` names a *canned* (predefined) ACL, such as `public-read`.
+# - The headers `x-amz-grant-*` list the grantees of each permission.
+# - The body is an XML *document*.
+#
+# The request is refused if it combines the first two, names an unknown canned ACL or grantee, has more than
+# `MAX_GRANTS` different grants, or names a different owner. If the bucket has ACLs *disabled* (S3's
+# BucketOwnerEnforced), headers are refused unless they only confirm the full control of the bucket's owner.
+#
+# There are two exceptions. A *lenient* server for tests accepts accounts that do not exist (`any_name`). A
+# store with a *dialect* follows the rules of another S3 server, and ignores the headers if that has no ACLs.
+#
+# An ACL is stored as compact JSON: `[1, owner, [[grantee, permission], ...]]`. An e-mail grantee is stored as
+# the id of its account. `None` in place of the JSON is the default ACL: the owner alone has full control.
+#
+# Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html
 
 from __future__ import annotations
 
@@ -38,7 +55,7 @@ GRANT_HEADERS = {
 }
 ACL_HEADERS = frozenset({*GRANT_HEADERS, "x-amz-acl"})
 _INVENTED_ID = re.compile(r"[\w-]{1,128}", re.ASCII)
-"""It cannot be the URI of a group."""
+"""The ids that a lenient server accepts without an account. The URI of a group never matches."""
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -62,7 +79,9 @@ def private(owner: str) -> Acl:
 
 def effective(stored: bytes | None, owner: str) -> Acl:
     """The ACL of a bucket or object of ``owner``. ``stored``: ``None`` stands for the default ACL."""
-    return private(owner) if stored is None else decode(stored)
+    if stored is None:
+        return private(owner)
+    return decode(stored)
 
 
 def encode(acl: Acl) -> bytes:
@@ -116,7 +135,7 @@ def bucket_acl_from_headers(x: Exchange, owner: str, *, disabled: bool = False) 
         if asks_for_private(x):
             return None
         raise S3Error("InvalidBucketAclWithObjectOwnership")
-    return _from_headers(x, owner, lambda canned: _canned_bucket(canned, owner))
+    return _from_headers(x, owner, lambda name: _canned_bucket(name, owner))
 
 
 def object_acl_from_headers(x: Exchange, owner: str, bucket: BucketRecord) -> bytes | None:
@@ -126,17 +145,18 @@ def object_acl_from_headers(x: Exchange, owner: str, bucket: BucketRecord) -> by
     """
     if not has_acl_headers(x):
         return None
-    return _from_headers(x, owner, lambda canned: _canned_object(canned, owner, bucket.owner))
+    return _from_headers(x, owner, lambda name: _canned_object(name, owner, bucket.owner))
 
 
 def grants_bucket_owner_alone(x: Exchange, bucket: BucketRecord) -> bool:
     """Whether the ACL in the headers gives the bucket's owner full control, and nothing to others."""
-    grants = GRANT_HEADERS.keys() & x.headers.keys()
+    grant_headers = GRANT_HEADERS.keys() & x.headers.keys()
     if "x-amz-acl" in x.headers:
-        return not grants and x.headers["x-amz-acl"] == "bucket-owner-full-control"
-    if grants != {"x-amz-grant-full-control"}:
-        return False
+        return not grant_headers and x.headers["x-amz-acl"] == "bucket-owner-full-control"
+
     header = "x-amz-grant-full-control"
+    if grant_headers != {header}:
+        return False
     try:
         return set(_grantees(header, x.headers[header], x.services)) == {bucket.owner}
     except S3Error:
@@ -152,41 +172,50 @@ def check_acl_while_disabled(x: Exchange, bucket: BucketRecord) -> None:
     """
     if not has_acl_headers(x) or grants_bucket_owner_alone(x, bucket):
         return
+
+    # `private` gives full control to the uploader, so it is accepted only from the bucket's owner.
     account = x.identity.account
-    if not asks_for_private(x) or account is None or account.id != bucket.owner:
+    is_bucket_owner = account is not None and account.id == bucket.owner
+    if not (is_bucket_owner and asks_for_private(x)):
         raise S3Error("AccessControlListNotSupported")
 
 
-def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> bytes | None:
-    name = x.headers.get("x-amz-acl")
+def _from_headers(x: Exchange, owner: str, canned_acl: Callable[[str], Acl]) -> bytes | None:
+    canned_name = x.headers.get("x-amz-acl")
     grants = [
         Grant(grantee, permission)
         for header, permission in GRANT_HEADERS.items()
         if header in x.headers
         for grantee in _grantees(header, x.headers[header], x.services)
     ]
-    if name is not None:
-        if grants:
-            raise S3Error("InvalidRequest", "Specifying both Canned ACLs and Header Grants is not allowed")
-        acl = canned(name)
-    else:
+
+    if canned_name is None:
         acl = Acl(owner, _unique(grants))
-    return None if acl == private(owner) else encode(acl)
+    elif grants:
+        raise S3Error("InvalidRequest", "Specifying both Canned ACLs and Header Grants is not allowed")
+    else:
+        acl = canned_acl(canned_name)
+
+    if acl == private(owner):
+        return None  # the default ACL is not stored
+    return encode(acl)
 
 
 def _grantees(header: str, value: str, services: Services) -> Iterable[str]:
-    """Parse ``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
+    """Parse ``id="...", uri="...", emailAddress="..."``."""
     accounts = services.accounts
     any_name = is_lenient(services)
     for item in value.split(","):
-        kind, _, quoted = item.strip().partition("=")
-        name = quoted.strip()
-        if len(name) > 1 and name[0] == name[-1] and name[0] in "\"'":
+        kind, _, name = item.strip().partition("=")
+        name = name.strip()
+        is_quoted = len(name) > 1 and name[0] == name[-1] and name[0] in "\"'"
+        if is_quoted:
             name = name[1:-1]
+
         match kind.strip():
             case "id":
                 yield known_id(name, accounts, "id", any_name=any_name)
-            case "uri" | "URI":
+            case "uri" | "URI":  # the examples of the AWS CLI use upper case
                 yield known_group(name)
             case "emailAddress":
                 yield known_email(name, accounts, any_name=any_name)
@@ -198,9 +227,11 @@ def known_id(
     name: str, accounts: Accounts, argument: str = "CanonicalUser/ID", *, any_name: bool = False
 ) -> str:
     """Check that an account has this canonical id. Raises S3Error InvalidArgument."""
-    if accounts.by_id(name) is None and not (any_name and _INVENTED_ID.fullmatch(name)):
-        raise invalid_argument("Invalid id", argument, name)
-    return name
+    if accounts.by_id(name) is not None:
+        return name
+    if any_name and _INVENTED_ID.fullmatch(name):
+        return name
+    raise invalid_argument("Invalid id", argument, name)
 
 
 def known_group(uri: str) -> str:
@@ -211,21 +242,20 @@ def known_group(uri: str) -> str:
 
 
 def known_email(address: str, accounts: Accounts, *, any_name: bool = False) -> str:
-    """The canonical id for an e-mail address. Raises S3Error
-    UnresolvableGrantByEmailAddress."""
+    """The canonical id for an e-mail address. Raises S3Error UnresolvableGrantByEmailAddress."""
     account = accounts.by_email(address)
-    if account is None and any_name:
+    if account is not None:
+        return account.id
+    if any_name:
         return hashlib.sha256(f"invented {address}".encode()).hexdigest()
-    if account is None:
-        raise S3Error("UnresolvableGrantByEmailAddress", EmailAddress=address[:1024])
-    return account.id
+    raise S3Error("UnresolvableGrantByEmailAddress", EmailAddress=address[:1024])
 
 
 def _unique(grants: Iterable[Grant]) -> tuple[Grant, ...]:
-    found = tuple(dict.fromkeys(grants))
-    if len(found) > MAX_GRANTS:
+    unique_grants = tuple(dict.fromkeys(grants))
+    if len(unique_grants) > MAX_GRANTS:
         raise S3Error("InvalidRequest", f"An ACL can have at most {MAX_GRANTS} grants.")
-    return found
+    return unique_grants
 
 
 _CANNED = {
@@ -236,13 +266,15 @@ _CANNED = {
     # The grantee is an AWS service, which does not exist here.
     "aws-exec-read": (),
 }
+"""The grants that each canned ACL adds to the owner's full control."""
 
 
 def _canned(name: str, owner: str) -> Acl:
     grants = _CANNED.get(name)
     if grants is None:
         raise invalid_argument("Invalid Argument", "x-amz-acl", name)
-    return Acl(owner, (Grant(owner, "FULL_CONTROL"), *(Grant(*grant) for grant in grants)))
+    extra = (Grant(grantee, permission) for grantee, permission in grants)
+    return Acl(owner, (Grant(owner, "FULL_CONTROL"), *extra))
 
 
 def _canned_bucket(name: str, owner: str) -> Acl:
@@ -255,12 +287,17 @@ def _canned_bucket(name: str, owner: str) -> Acl:
 
 
 def _canned_object(name: str, owner: str, bucket_owner: str) -> Acl:
-    permission = {"bucket-owner-read": "READ", "bucket-owner-full-control": "FULL_CONTROL"}.get(name)
-    if permission is None:
+    if name == "bucket-owner-read":
+        permission = "READ"
+    elif name == "bucket-owner-full-control":
+        permission = "FULL_CONTROL"
+    else:
         return _canned(name, owner)
+
     if owner == bucket_owner:
         return private(owner)
-    return Acl(owner, _unique((Grant(owner, "FULL_CONTROL"), Grant(bucket_owner, permission))))
+    grants = (Grant(owner, "FULL_CONTROL"), Grant(bucket_owner, permission))
+    return Acl(owner, _unique(grants))
 
 
 # --- documents ------------------------------------------------------------------------------------
@@ -269,21 +306,20 @@ def _canned_object(name: str, owner: str, bucket_owner: str) -> Acl:
 def to_document(acl: Acl, accounts: Accounts) -> shapes.AccessControlPolicy:
     """The document of an ACL, with the display names of the accounts."""
 
+    def display_name(canonical_id: str) -> str | None:
+        account = accounts.by_id(canonical_id)
+        return account.display_name if account else None
+
     def grantee(name: str) -> shapes.Grantee:
         if name in GROUPS:
             return shapes.Grantee(type="Group", uri=name)
-        account = accounts.by_id(name)
-        return shapes.Grantee(
-            type="CanonicalUser", id=name, display_name=account.display_name if account else None
-        )
+        return shapes.Grantee(type="CanonicalUser", id=name, display_name=display_name(name))
 
-    owner = accounts.by_id(acl.owner)
-    return shapes.AccessControlPolicy(
-        owner=shapes.Owner(id=acl.owner, display_name=owner.display_name if owner else None),
-        grants=tuple(
-            shapes.Grant(grantee=grantee(grant.grantee), permission=grant.permission) for grant in acl.grants
-        ),
+    owner = shapes.Owner(id=acl.owner, display_name=display_name(acl.owner))
+    grants = tuple(
+        shapes.Grant(grantee=grantee(grant.grantee), permission=grant.permission) for grant in acl.grants
     )
+    return shapes.AccessControlPolicy(owner=owner, grants=grants)
 
 
 def from_document(
@@ -300,11 +336,13 @@ def from_document(
         raise S3Error("MalformedACLError")
     if document.owner.id != owner:
         raise access_denied("the ACL in the request names another owner")
+
     grants = []
     for grant in document.grants:
         if grant.grantee is None or grant.permission not in PERMISSIONS:
             raise S3Error("MalformedACLError")
-        grants.append(Grant(_grantee(grant.grantee, accounts, any_name=any_name), grant.permission))
+        grantee = _grantee(grant.grantee, accounts, any_name=any_name)
+        grants.append(Grant(grantee, grant.permission))
     return Acl(owner, _unique(grants))
 
 

@@ -75,8 +75,8 @@ async def changed_permissions(
             permissions = _Permissions(x, identity, *places)
         except S3Error:
             continue  # a damaged policy refuses all requests of its user, and must not prevent the move
-        found = await permissions.changes(folders)
-        for group, is_affected in zip(changes, found, strict=True):
+        affected = await permissions.changes(folders)
+        for group, is_affected in zip(changes, affected, strict=True):
             if is_affected and identity is ANONYMOUS:
                 group.everyone = True
             elif is_affected and user_name not in group.names[-1:]:
@@ -104,7 +104,7 @@ async def lost_denies(services: Services, source: BucketRecord, copy: str) -> Lo
         with suppress(S3Error):  # a damaged policy refuses all requests of its user
             policies = required_policies(identity, services.dialect)
             statements = (statement for policy in policies for statement in policy.statements)
-            is_lost = any(_denies_only(one, ARN + source.name, ARN + copy) for one in statements)
+            is_lost = any(_denies_only(statement, ARN + source.name, ARN + copy) for statement in statements)
             if is_lost and user_name not in lost.callers:
                 lost.callers.append(name)
     return lost
@@ -120,7 +120,8 @@ def _denies_only(statement: Statement, bucket: str, other: str) -> bool:
     if resources.negated:
         return resources.touches_prefix(f"{bucket}/") and not resources.has_prefix(f"{other}/")
     return not resources.has_prefix(f"{other}/") and any(
-        one.matches_some(f"{bucket}/") and not one.matches_some(f"{other}/") for one in resources.patterns
+        pattern.matches_some(f"{bucket}/") and not pattern.matches_some(f"{other}/")
+        for pattern in resources.patterns
     )
 
 
@@ -198,7 +199,8 @@ class _Permissions:
             return False
         both = [f"{ARN}{self._source.bucket.name}/{folder}" for folder in (old, new)]
         return all(
-            all(map(one.matches_all, both)) or not any(map(one.matches_some, both)) for one in patterns
+            all(map(pattern.matches_all, both)) or not any(map(pattern.matches_some, both))
+            for pattern in patterns
         )
 
     def _decide(self, place: _Place, permission: Permission, key: str, *, with_public: bool) -> Decision:
@@ -213,7 +215,9 @@ class _Permissions:
         )
         resource = ARN + bucket.name + ("" if permission is _LIST else f"/{key}")
         statements = [
-            one for one in place.statements if with_public or identity is ANONYMOUS or not _is_public(one)
+            statement
+            for statement in place.statements
+            if with_public or identity is ANONYMOUS or not _is_public(statement)
         ]
         of_bucket = _effect(statements, access, resource)
         effects = [_effect(policy, access, resource) for policy in self._policies]
@@ -243,8 +247,8 @@ def _effect(statements: Sequence[Statement], access: Access, resource: str) -> D
         ):
             continue
         if all(
-            one.holds(access) if one.key.startswith(_KNOWN) else statement.allow
-            for one in statement.conditions
+            condition.holds(access) if condition.key.startswith(_KNOWN) else statement.allow
+            for condition in statement.conditions
         ):
             if not statement.allow:
                 return _DENY

@@ -53,7 +53,10 @@ def _of_statement(statement: Statement) -> Iterator[NamedFolder]:
     listed = [prefix for text in listed_prefixes(statement) for prefix in _folders(text)]
     if not (statement.allow or resources.negated or listed):
         return
-    patterns = ["*"] if statement.allow and resources.negated else [one.text for one in resources.patterns]
+    if statement.allow and resources.negated:
+        patterns = ["*"]
+    else:
+        patterns = [pattern.text for pattern in resources.patterns]
     for pattern in patterns:
         bucket, _, keys = pattern.split(":", 5)[-1].partition("/")
         if not _BUCKET.fullmatch(bucket):

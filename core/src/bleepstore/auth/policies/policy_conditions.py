@@ -1,9 +1,22 @@
-"""The conditions of policies: reading them, and evaluating them for a request.
+"""The conditions of policies: reading them, and evaluating them for a request."""
 
-Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition.html
-A policy with an unknown operator or key is rejected when it is put. If the condition were ignored, the policy
-could allow requests that it was written to prevent.
-"""
+# A *statement* of a policy allows or denies actions, and applies only if all its *conditions* hold:
+#
+#     "Condition": {"ForAllValues:StringLike": {"aws:TagKeys": ["team", "cost-*"]}}
+#
+# - The *condition key* (aws:TagKeys) names a property of the request. It is not the key of an object.
+# - The *operator* (StringLike) compares the request's value with the policy's values. One of them must match.
+#   With a *negated* operator, such as StringNotLike, none may match.
+# - A key can have several values in a request. The *set operator* (ForAllValues: or ForAnyValue:) says
+#   whether all of them must pass, or at least one.
+# - If the operator ends in IfExists, the condition also holds for a request without the key.
+#
+# A policy with an unknown operator or key, or an invalid value, is rejected when it is put. If the condition
+# were ignored, the policy could allow requests that it was written to prevent. For the same reason, a key of
+# AWS that this server does not support is rejected if its condition would always hold in an allow, or never
+# hold in a deny. `read_conditions` has the exceptions.
+#
+# Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition.html
 
 from __future__ import annotations
 
@@ -29,9 +42,13 @@ from bleepstore.auth.policies.policy_variables import has_special_characters, va
 from bleepstore.exchange import Access
 
 Subject: TypeAlias = Literal["bucket", "here", "elsewhere"]
-"""What a statement is about: the ``bucket`` of its policy, or, in a policy of a user, actions that this
-server has (``here``) or has not (``elsewhere``). No request needs the last, so any condition is accepted for
-them."""
+"""What a statement is about:
+
+- ``bucket``: the bucket of a bucket policy.
+- ``here``: in a user's policy, actions of a service that this server has.
+- ``elsewhere``: in a user's policy, only actions of services that this server lacks. Such a statement
+  applies to no request, so its conditions are checked less strictly.
+"""
 ANY = "ForAnyValue:"
 ALL = "ForAllValues:"
 MISMATCH = "Conditions do not apply to combination of actions and resources in statement"
@@ -63,7 +80,7 @@ class Condition:
     has_special_characters: bool = False
     """A value has ``${*}``, ``${?}`` or ``${$}``."""
     needs_key_level: bool = False
-    """Releases before feature level 12 reject the key, or the key with this operator."""
+    """The store needs feature level 12: older releases reject the key, or the key with this operator."""
     allow: bool = True
     """Whether the condition's statement is an allow."""
     if_exists: bool = False
@@ -82,25 +99,36 @@ class Condition:
 
     def holds(self, access: Access, *, if_unknown: bool = False) -> bool:
         """Whether the request meets the condition. ``if_unknown``: the result if its value is unknown."""
+        # Unknown is not the same as missing. For example, the value may be in a body that is still unread.
         if is_unknown(self.key, access):
             return if_unknown
+
         value = value_of(self.key, access)
         dialect = access.exchange.services.dialect
-        return self.holds_for(value) if dialect is None else dialect.condition_holds(self, value, access)
+        if dialect is not None:  # the store follows the rules of another S3 server
+            return dialect.condition_holds(self, value, access)
+        return self.holds_for(value)
 
     def holds_for(self, value: Value) -> bool:
+        """Whether the request's value meets the condition. ``None`` stands for a missing key."""
         if value is None:
             return self.result_if_missing
+
+        must_match = not self.negated
         if isinstance(value, str):
-            return self.matches(value) is not self.negated
-        return (all if self.match_all else any)(self.matches(one) is not self.negated for one in value)
+            return self.matches(value) is must_match
+
+        results = (self.matches(item) is must_match for item in value)
+        return all(results) if self.match_all else any(results)
 
     def matches(self, value: str) -> bool:
+        """Whether any value of the policy matches, before negation."""
         if self.compare is like:
-            return like_any(value, self.values)
+            return like_any(value, self.values)  # the same result, but cached
         return any(self.compare(value, wanted) for wanted in self.values)
 
     def matching_texts(self, value: str) -> Iterator[str]:
+        # For aws:userid, `values` has additional entries at its end, which have no text.
         pairs = zip(self.texts, self.values, strict=False)
         return (text for text, wanted in pairs if self.compare(value, wanted))
 
@@ -108,26 +136,32 @@ class Condition:
 def read_conditions(
     block: Any, *, allow: bool, about: Subject, other_services: Set[str] = frozenset()
 ) -> tuple[Condition, ...]:
-    """The conditions of a statement that allows or denies. Raises :class:`InvalidCondition`.
+    """Parse the ``Condition`` element of a statement. Raises :class:`InvalidCondition`.
 
     ``other_services``: services of the statement's actions that this server does not have. Their keys are
     meant for these actions. On AWS, requests to S3 do not have them either.
     """
     if not isinstance(block, Mapping):
         raise InvalidCondition("Conditions must be an object")
-    found = list[Condition]()
+
+    conditions = list[Condition]()
     for name, keys in block.items():
         if not isinstance(keys, Mapping) or not keys:
             raise InvalidCondition(f"The condition {name} must name keys")
         for key, values in keys.items():
             condition = _read(str(name), str(key), values, about, allow=allow)
-            is_known = KEYS.get(condition.name, ELSEWHERE).read is not None
-            if not is_known and condition.result_if_missing is allow and about != "elsewhere":
-                if condition.name.partition(":")[0] not in other_services:
+
+            # An unsupported key is missing in every request, so the result is always the same. This *fails
+            # open* if the result is true in an allow, or false in a deny.
+            is_supported = KEYS.get(condition.name, ELSEWHERE).read is not None
+            fails_open = not is_supported and condition.result_if_missing is allow
+            if fails_open and about != "elsewhere":
+                service, _, _ = condition.name.partition(":")
+                if service not in other_services:
                     raise _without_effect(name, key, allow=allow)
                 condition = replace(condition, needs_key_level=True)
-            found.append(condition)
-    return tuple(found)
+            conditions.append(condition)
+    return tuple(conditions)
 
 
 def _without_effect(operator: str, key: str, *, allow: bool) -> InvalidCondition:
@@ -144,74 +178,102 @@ def check_actions(conditions: Iterable[Condition], actions: Set[str], named: Set
     these must have the key.
     """
     for condition in conditions:
-        having = set(map(str.lower, KEYS[condition.name].actions))
-        if having and not (actions & having and named <= having):
+        actions_with_key = set(map(str.lower, KEYS[condition.name].actions))
+        if not actions_with_key:
+            continue  # the key is not limited to certain actions
+
+        some_action_has_key = not actions.isdisjoint(actions_with_key)
+        all_named_have_key = named <= actions_with_key
+        if not (some_action_has_key and all_named_have_key):
             raise InvalidCondition(f"{MISMATCH}: {condition.key[:128]}")
 
 
 def _read(name: str, key: str, values: Any, about: Subject, *, allow: bool) -> Condition:
+    # The name has the form [ForAnyValue: | ForAllValues:]OPERATOR[IfExists].
     set_operator = next((prefix for prefix in (ANY, ALL) if name.startswith(prefix)), "")
     match_all = set_operator == ALL
     operator = name.removeprefix(set_operator)
     if_exists = operator.endswith("IfExists")
     operator = operator.removesuffix("IfExists")
-    known = OPERATORS.get(operator)
-    if known is None or ((if_exists or match_all) and known.compare is is_null):
+    definition = OPERATORS.get(operator)
+    tests_absence = definition is not None and definition.compare is is_null
+    if definition is None or (tests_absence and (if_exists or match_all)):
         raise InvalidCondition(f"Unknown condition type: {name[:128]}")
+
     key = _read_key(key, about)
     multivalued = KEYS.get(key, ELSEWHERE).multivalued and about != "elsewhere"
-    if multivalued and not set_operator and known.compare is not is_null:
+    if multivalued and not set_operator and not tests_absence:
         raise InvalidCondition(
             f"The condition key {key} has several values: use {ANY}{operator} or {ALL}{operator}"
         )
-    listed = values if isinstance(values, list) else [values]
-    if not listed:
-        raise InvalidCondition(f"The condition key {key[:128]} has no value")
-    for value in listed:
-        if isinstance(value, str) and (problem := variable_problem(value)):
-            raise InvalidCondition(problem)
+
+    listed = _list_values(key, values)
     try:
         written = tuple(map(_text, listed))
         texts = list(written)
         if key == COPY_SOURCE:
+            # "/bucket/key" and "bucket/key" name the same source.
             texts = [text.removeprefix("/") for text in texts]
-        elif key == USER_ID and known.compare is not is_null:
+        elif key == USER_ID and not tests_absence:
             # Policies that were put with older releases name accounts by canonical id.
             texts += [account_number(text) for text in texts]
-        wanted = tuple(known.convert(text) for text in texts)
+        wanted = tuple(definition.convert(text) for text in texts)
     except ValueError:
         raise InvalidCondition(f"Invalid value of the condition key {key[:128]} for {operator}") from None
-    if known.compare is is_null:
-        result_if_missing = any(wanted)
+
+    if tests_absence:
+        result_if_missing = any(wanted)  # "Null": true requires that the key is missing
+    elif if_exists or match_all:
+        result_if_missing = True
+    elif set_operator == ANY:
+        result_if_missing = False
     else:
-        result_if_missing = if_exists or match_all or (known.negated and not set_operator)
+        result_if_missing = definition.negated  # a missing key matches no value
+
+    key_without_tag, _, _ = key.partition("/")
     return Condition(
-        operator,
-        known.compare,
-        known.negated,
-        match_all,
-        result_if_missing,
-        key,
-        wanted,
+        operator=operator,
+        compare=definition.compare,
+        negated=definition.negated,
+        match_all=match_all,
+        result_if_missing=result_if_missing,
+        key=key,
+        values=wanted,
         has_special_characters=any(map(has_special_characters, texts)),
-        needs_key_level=key.partition("/")[0].count(":") > 1,
+        needs_key_level=key_without_tag.count(":") > 1,  # such as kms:encryptioncontext:aws:s3:arn
         allow=allow,
         if_exists=if_exists,
         texts=written,
     )
 
 
+def _list_values(key: str, values: Any) -> list[Any]:
+    """The values of a key as a list. Rejects an empty list and invalid ``${variables}``."""
+    listed = values if isinstance(values, list) else [values]
+    if not listed:
+        raise InvalidCondition(f"The condition key {key[:128]} has no value")
+
+    for value in listed:
+        if isinstance(value, str):
+            problem = variable_problem(value)
+            if problem:
+                raise InvalidCondition(problem)
+    return listed
+
+
 def _read_key(text: str, about: Subject) -> str:
-    """A key as :data:`KEYS` has it. Policies of users may also have keys of other services.
+    """Check and normalize a condition key. Policies of users may also have keys of other services.
 
     Raises :class:`InvalidCondition`.
     """
     key = normalized(text)
     name, slash, _ = key.partition("/")
-    known = KEYS.get(name)
-    if known is None and about != "bucket" and _SERVICE_KEY.fullmatch(name):
+    definition = KEYS.get(name)
+    if definition is None and about != "bucket" and _SERVICE_KEY.fullmatch(name):
         return key
-    if known is None or bool(slash) is not known.tagged:
+
+    names_tag = bool(slash)  # as in aws:principaltag/team
+    if definition is None or names_tag is not definition.tagged:
         raise InvalidCondition(f"Unknown condition key: {text[:128]}")
     return key
 

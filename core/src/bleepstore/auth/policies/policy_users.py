@@ -50,13 +50,13 @@ def may_name_users(policy: bytes) -> bool:
 
 async def find_users(services: Services, arns: Iterable[str]) -> dict[str, str]:
     """The unique ids of users by their ARNs. ARNs that no user has are left out."""
-    found = {}
+    user_ids = {}
     for arn in arns:
         document = await services.metadata.iam_document(UserRecord.document(arn.rpartition("/")[2]))
         user = None if document is None else UserRecord.load(document.body)
         if user is not None and user.arn(services.accounts.first.number) == arn:
-            found[arn] = user.id
-    return found
+            user_ids[arn] = user.id
+    return user_ids
 
 
 async def bind(services: Services, bucket: BucketRecord, policy: bytes, binding: Binding, at: int) -> None:

@@ -19,7 +19,8 @@ def is_possible(identity: Identity, action: str, resource: str | None, dialect: 
     ``resource``: an ARN, or ``None`` for any resource of the action's service.
     """
     return all(
-        _allows(one.statements, action.lower(), resource) for one in required_policies(identity, dialect)
+        _allows(policy.statements, action.lower(), resource)
+        for policy in required_policies(identity, dialect)
     )
 
 

@@ -93,8 +93,8 @@ def _command(x: Exchange) -> RenameObject:
     source_condition = _condition(x, f"{SOURCE_HEADER}-")
     caller = x.identity.user or x.identity.account
     dates_and_etags = [
-        (one.if_match, one.if_none_match, one.if_modified_since, one.if_unmodified_since)
-        for one in (condition, source_condition)
+        (side.if_match, side.if_none_match, side.if_modified_since, side.if_unmodified_since)
+        for side in (condition, source_condition)
     ]
     return RenameObject(
         **x.services.stamp(),
