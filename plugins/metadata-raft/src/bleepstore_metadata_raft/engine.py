@@ -1,5 +1,24 @@
 """The metadata engine of a cluster. It reads from this node's copy, and writes through the log."""
 
+# Each node has all metadata in its own SQLite database, its *replica*. A write is a command in the *log*,
+# which NATS or PostgreSQL keeps, and all nodes apply its entries in the same order. Each process of a node
+# has an engine, but only the process with the *writer role* follows the log and writes the database. It
+# shares the node's state with the other processes through `_horizon`.
+#
+# - The *members* are the nodes that have joined. The *roster* is their state according to the log.
+#   `membership` is the view of it that is used to reach other nodes and to place files.
+# - A member is *in service* while its *heartbeats* reach the log. Each one renews its *lease* for a few
+#   seconds. A write is acknowledged after all nodes in service have applied it. So a node with a lease can
+#   read from its replica alone. A *strong* read first waits for the log.
+# - A node has *contact* if it is known to have had all writes a short time ago.
+# - *Store tasks* are background tasks that one node runs for the whole cluster. The log chooses this node.
+# - *Garbage* is files that no object uses any more. This module lists them when no node in service can still
+#   read them. The caller deletes this node's copies.
+#
+# A node refuses to start if it was removed, or if the running nodes object (`StartCheck`). It reports that it
+# is not ready (`check`) if it cannot follow the log, if it is out of service while others serve, or if it has
+# no contact and `cluster.cut_off` is "refuse".
+
 from __future__ import annotations
 
 import asyncio
@@ -80,8 +99,9 @@ REMOVAL_ATTEMPTS = 8
 CUT_OFF = "this node has no contact with the other nodes and may lack their writes; check the network"
 STOPPED = "this node cannot follow the cluster's log; `bleepstore status` has the reason and the remedy"
 PROCESS = re.compile(r"\d+-[0-9a-f]+")
+"""The name of a process within its node."""
 
-_RUNS_ONCE = ContextVar("bleepstore_runs_once_a_store", default=False)
+_IN_STORE_TASK = ContextVar("bleepstore_runs_once_a_store", default=False)
 """Whether the current task runs on one node for the whole store."""
 
 log = logging.getLogger("bleepstore.cluster")
@@ -109,7 +129,9 @@ class RaftEngine(SqliteEngine):
         self._log_plan: LogPlan | None = None
         self._roster = Roster()
         """The roster of the replica. If another process follows the log, it is read from the database."""
-        self._last_membership: tuple[object, ...] | None = None
+        self._last_roster_number: int | None = None
+        self._last_roster_state: tuple[object, ...] | None = None
+        """The parts of the roster from which ``membership`` was last updated."""
         self._garbage: GarbageProgress | None = None
         self._retention: Retention | None = None
         self._copy_progress: CopyProgress | None = None
@@ -130,7 +152,7 @@ class RaftEngine(SqliteEngine):
         self._refusal = ""
         """The reason why the other nodes refuse this one, if it has no contact with them."""
         self._silent: dict[str, float] = {}
-        """Nodes out of service that do not answer: the time since then, by address."""
+        """For the address of each node that is out of service, the time since which it has not answered."""
 
     async def start(self) -> None:
         """Open or create this node's copy of the metadata. A new node waits for the log."""
@@ -138,21 +160,32 @@ class RaftEngine(SqliteEngine):
         # machine and blocks the event loop, and all nodes would wait for this one after it has entered
         # service.
         checksummer("CRC32C")
+
         address = await self._discovery.own_address(lambda: stored_node(self._path).members.values())
         me = Member(self.membership.me.id, address)
         self.membership.introduce(me)
         await super().start()
+
         node = json.loads(await self._read_note(NODE))
-        # The directory of the objects may also be empty, even if the cluster has objects.
-        self.fresh |= node["run"] == self._token
+        is_new_database = node["run"] == self._token
+        if is_new_database:
+            # The directory of the objects may also be empty, even if the cluster has objects.
+            self.fresh = True
         self.membership.introduce(Member(node["name"], me.address))
+        # `holder` names this process. With the address, `is_alive` on other nodes knows which node to ask.
         self.holder = f"{self.membership.me.address}/{self.holder}"
         self._garbage = GarbageProgress(self._reader)
+
         if not self.is_writer:
             await self._read_members()
         await self._share_last_contact()
         self._polling = asyncio.create_task(self._poll(), name="members")
         self._stalls.start()
+
+    @property
+    def _is_starting(self) -> bool:
+        """Whether :meth:`start` has not finished. The writer can also be opened later, after a failure."""
+        return self._polling is None
 
     async def _find_writer(self) -> None:
         """At the start, wait for as long as the process with the writer role waits for the other nodes."""
@@ -160,13 +193,17 @@ class RaftEngine(SqliteEngine):
             try:
                 return await super()._find_writer()
             except MetadataBusy as error:
-                if self._polling is not None or str(error) != NO_WRITER:
+                if not self._is_starting or str(error) != NO_WRITER:
                     raise
 
     async def _share_last_contact(self) -> None:
         """Share with all processes of this node the time since which it may lack writes."""
-        if (writer := self.log_writer) is not None and (at := await self._contact.current_at(writer.service)):
-            self._horizon.current_at = at
+        writer = self.log_writer
+        if writer is None:
+            return
+        current_at = await self._contact.current_at(writer.service)
+        if current_at:  # 0 means unknown
+            self._horizon.current_at = current_at
 
     async def _find_refusal(self) -> None:
         """Find out why this node has no contact: others that started later may refuse it."""
@@ -197,7 +234,7 @@ class RaftEngine(SqliteEngine):
         # wrong data forever.
         if self._cluster.consistency == "strong" or self._horizon.writer_failed:
             return True
-        # The others may have written without this node while it stood still.
+        # The others may have written without this node while it was suspended, as in a paused VM.
         return not self.has_lease and self._stalls.has_stalled and self._cluster.cut_off == "refuse"
 
     @property
@@ -232,6 +269,7 @@ class RaftEngine(SqliteEngine):
         return "" if self._log is None else self._log.fault
 
     async def _read_note(self, name: str) -> str:
+        """Read the JSON in which the replica stores the state of this node or of the cluster."""
         return await self._reader.long(
             lambda db: str(db.execute("SELECT value FROM notes WHERE name = ?", (name,)).fetchone()[0])
         )
@@ -247,14 +285,14 @@ class RaftEngine(SqliteEngine):
                 if not self.is_writer:
                     await self._read_members()
                 elif self._log is not None and self._retention is not None and monotonic() > self._next_sync:
+                    # Set this first, so that a failed attempt also waits for the whole interval.
                     self._next_sync = monotonic() + SYNC_INTERVAL
                     await self._find_refusal()
                     await self._retention.sync()
                     if self.runs_store_tasks:
                         await self._retention.cut()
-                        await self._log.adapt_copies(
-                            [f"{id}-{member.disk}" for id, member in self._roster.members.items()]
-                        )
+                        servers = [f"{id}-{member.disk}" for id, member in self._roster.members.items()]
+                        await self._log.adapt_copies(servers)
                         await self._log_zones.spread(self._log, self._roster)
             except LogUnavailable as error:
                 log.debug("the log cannot be truncated now: %s", error)
@@ -269,20 +307,27 @@ class RaftEngine(SqliteEngine):
 
     def _update_membership(self, roster: Roster) -> None:
         self.membership.healed = roster.healed
+
         # If a node returns before it was taken out of service, maybe only its address has changed.
         addresses = [member.address for member in roster.members.values()]
-        news = roster.number, roster.serving, roster.draining, addresses
-        if news == self._last_membership:
+        state = (roster.number, roster.serving, roster.draining, addresses)
+        if state == self._last_roster_state:
             return
-        if self._last_membership is None or self._last_membership[0] != roster.number:
-            # The NATS server of a removed member counts for the majority until it is removed itself.
+
+        have_members_changed = roster.number != self._last_roster_number
+        if have_members_changed:
+            # Adapt the log at the next poll. The NATS server of a removed member counts for the majority
+            # until it is removed itself.
             self._next_sync = 0.0
-        self._last_membership = news
+        self._last_roster_number = roster.number
+        self._last_roster_state = state
+
         members = [Member(name, member.address) for name, member in roster.members.items()]
-        out = roster.members.keys() - roster.serving
-        self.membership.update(members, roster.number, out, roster.draining, roster.sites)
-        # The silence of a node begins when it leaves service. That of an earlier outage does not count.
-        out_addresses = [member.address for member in members if member.id in out]
+        out_of_service = roster.members.keys() - roster.serving
+        self.membership.update(members, roster.number, out_of_service, roster.draining, roster.sites)
+
+        # The silence of a node begins when it leaves service. An earlier outage does not count.
+        out_addresses = [member.address for member in members if member.id in out_of_service]
         self._silent = {address: self._silent.get(address, monotonic()) for address in out_addresses}
 
     async def check(self) -> None:
@@ -290,8 +335,12 @@ class RaftEngine(SqliteEngine):
         if isinstance(self._writer, LogWriter) and self._writer.halt and not self._writer.has_failed:
             raise MetadataUnavailable(self._writer.halt)
         if self._horizon.writer_failed:
-            index = json.loads(await self._read_note(NODE)).get("diverged")
-            raise MetadataUnavailable(STOPPED if index is None else DIVERGED.format(index=index))
+            node = json.loads(await self._read_note(NODE))
+            diverged_at = node.get("diverged")
+            if diverged_at is not None:
+                raise MetadataUnavailable(DIVERGED.format(index=diverged_at))
+            raise MetadataUnavailable(STOPPED)
+
         await super().check()
         if self._horizon.is_apart:
             raise MetadataUnavailable("this node is out of service, and other nodes are in service")
@@ -305,7 +354,7 @@ class RaftEngine(SqliteEngine):
 
     @property
     def nodes(self) -> Mapping[str, bool]:
-        """The members, as the log has them."""
+        """Whether each member is in service, according to the log."""
         return {name: member.in_service for name, member in sorted(self._roster.members.items())}
 
     async def measures(self) -> Sequence[Measure]:
@@ -324,18 +373,25 @@ class RaftEngine(SqliteEngine):
         )
 
     async def _open_writer(self) -> CommandQueue:
+        """Start the log, open the database, and join the cluster. Raises MetadataFailed."""
         if removal_path(self._path).exists():
             raise MetadataFailed(f"this node cannot start: {REMOVED}")
-        remove_copies(self._path)
-        if self._polling is None:  # the other nodes may have written since the last run of this one
-            self._horizon.current_at = self._horizon.lease_end = 0
+
+        remove_copies(self._path)  # left over from transfers of the database between nodes
+        if self._is_starting:
+            # The other nodes may have written since the last run of this node.
+            self._horizon.current_at = 0
+            self._horizon.lease_end = 0
+
+        # Ask the running nodes first, so that a node that they refuse writes nothing to the log.
         self._identity = starting_identity(self._path, self._cluster.node_id)
         await self._discovery.find_own_entries()
         others = self.other_addresses
         if self._start_check is None:
             refuses_password = partial(refuses, self._cluster)
             self._start_check = StartCheck(self.client, self._identity, others, refuses_password)
-        await self._start_check.check(asks_itself=self._polling is None)
+        await self._start_check.check(asks_itself=self._is_starting)
+
         if self._log is None:
             self._log, self._log_plan = await LogStart(
                 cluster=self._cluster,
@@ -346,11 +402,14 @@ class RaftEngine(SqliteEngine):
                 start_check=self._start_check,
             ).make_log()
             await self._log.start()
-        if self._polling is None:
+
+        if self._is_starting:
+            # A damaged database is replaced by an empty one, if another node confirms that this is a member.
             writer = await open_or_set_aside(self._path, super()._open_writer, self._start_check)
         else:
             writer = await super()._open_writer()
         assert isinstance(writer, LogWriter)
+
         try:
             self.recovery = LogRecovery(writer, self._log, self.client, self._path, others, self._report_halt)
             repair = DatabaseRepair(writer, self._path, self._fetch)
@@ -370,17 +429,22 @@ class RaftEngine(SqliteEngine):
         joining = asyncio.create_task(writer.joined(), name="joining")
         wait = StartWait()
         server = WaitingServer(self._cluster, wait)
+        # A node that may found (create) the log answers `cluster status` once the log is overdue.
         answers_at = monotonic() + FOUNDING_TIME if self._may_found else math.inf
         try:
-            while not (await asyncio.wait((joining,), timeout=INTERVAL))[0]:
+            while True:
+                done, _ = await asyncio.wait((joining,), timeout=INTERVAL)
+                if done:
+                    break
+
                 if writer.replica.joined:
                     await server.stop()
                 else:
                     wait.report(await self._awaited_by_new_node())
                     if monotonic() > answers_at:
                         await server.start()
-                await start_check.check(asks_itself=self._polling is None)
-            joining.result()
+                await start_check.check(asks_itself=self._is_starting)
+            joining.result()  # raises if joining has failed
         finally:
             joining.cancel()
             await server.stop()
@@ -390,10 +454,15 @@ class RaftEngine(SqliteEngine):
         return self._log_plan is None or self._log_plan.may_found
 
     async def _awaited_by_new_node(self) -> str:
+        """The reason why a new node still waits, as a text for the operator."""
         if self._cluster.log == "postgres":
             return "it has not read the log in PostgreSQL yet"
-        if self._log is not None and (names := self._log.unresolved_names):
-            return f"it cannot resolve {', '.join(names)}, the names in the certificates of its peers"
+
+        if self._log is not None:
+            names = self._log.unresolved_names
+            if names:
+                return f"it cannot resolve {', '.join(names)}, the names in the certificates of its peers"
+
         peers = ", ".join(sorted(await self.other_addresses()) or self._cluster.peers)
         needs = "three nodes" if self.log_role is LogRole.CLUSTERED else "the node that keeps it"
         return f"it has not read the cluster's log yet, which needs {needs}; its peers are {peers or 'none'}"
@@ -411,15 +480,16 @@ class RaftEngine(SqliteEngine):
             known_level=self.feature_level,
         )
 
-        def changed() -> None:
+        def share_state() -> None:
             self._horizon.lease_end = max(writer.service.lease_end, 0)
-            apart = writer.service.is_apart(clock())
-            if apart != self._horizon.is_apart:
-                self._horizon.is_apart = apart
+            is_apart = writer.service.is_apart(clock())  # others are in service, and this node is not
+            if is_apart != self._horizon.is_apart:
+                self._horizon.is_apart = is_apart
             self._update_membership(replica.roster)
 
-        def failed() -> None:
+        def record_failure() -> None:
             if writer.service.is_removed:
+                # This file makes `_open_writer` refuse, even after a restart.
                 removal_path(self._path).touch(mode=0o600)
             self._writer_failed()
 
@@ -437,9 +507,9 @@ class RaftEngine(SqliteEngine):
             site=self._site,
             report=self._report,
             fetch=self._fetch,
-            changed=changed,
+            changed=share_state,
             empty_log=checkpoints.empty_log,
-            failed=failed,
+            failed=record_failure,
             may_found=self._may_found,
         )
         self._copy_progress = writer.holds.own_copy
@@ -450,6 +520,7 @@ class RaftEngine(SqliteEngine):
         return writer
 
     async def _fetch(self, *, wait: bool) -> Path:
+        """Download a copy of another node's database."""
         addresses = await self.other_addresses()
         return await fetch_copy(self.client, addresses, self._path, wait=wait, progress=self._copy_progress)
 
@@ -459,15 +530,20 @@ class RaftEngine(SqliteEngine):
         ``of_new_log``: the other node has an earlier generation of the log, so any copy is newer.
         """
         writer = self._writer
-        if not isinstance(writer, LogWriter) or not (of_new_log or writer.service.is_serving(clock())):
+        is_current = isinstance(writer, LogWriter) and (of_new_log or writer.service.is_serving(clock()))
+        if not is_current:
             raise Unavailable("this node is not in service")
         return read_copy(self._path)
 
     def _report(self) -> Mapping[str, Any]:
+        """The progress of this node for its heartbeat. It limits what the other nodes may delete."""
         draining = {"draining": 1} if drain_path(self._path).exists() else {}
-        if self._garbage is None:
+        if self._garbage is None:  # the engine is still starting
             return draining
-        durable = 0 if self._retention is None else self.hold_limit.limit(self._retention.durable)
+
+        durable = 0
+        if self._retention is not None:
+            durable = self.hold_limit.limit(self._retention.durable)
         return {
             "reading": self._horizon.oldest(),
             "removed": self._garbage.seq,
@@ -479,7 +555,10 @@ class RaftEngine(SqliteEngine):
     async def garbage(self, limit: int, *, after: tuple[int, str] = (0, "")) -> Sequence[Garbage]:
         """Garbage that no node reads any more, and whose copies this node has not deleted yet."""
         assert self._garbage is not None
-        oldest = min(self._horizon.oldest(), self._roster.reading(besides=self.membership.me.id))
+        # A request on another node may read this node's copy, so the readers of that node count as well.
+        oldest_read_here = self._horizon.oldest()
+        oldest_read_elsewhere = self._roster.reading(besides=self.membership.me.id)
+        oldest = min(oldest_read_here, oldest_read_elsewhere)
         return await self._garbage.page(oldest, limit, after)
 
     async def forget_garbage(self, command: ForgetGarbage, *, everywhere: bool) -> None:
@@ -497,23 +576,25 @@ class RaftEngine(SqliteEngine):
 
     @property
     def runs_store_tasks(self) -> bool:
-        """Whether this node is the first one in service by name."""
+        """Whether this process is the writer of the chosen node: the first in service, by name."""
         return self.is_writer and self._roster.chosen == self.membership.me.id
 
     @contextlib.contextmanager
     def for_store_tasks(self) -> Iterator[None]:
-        """Add the entry that chose this node to all commands in the block."""
-        token = _RUNS_ONCE.set(True)
+        """Mark the commands in the block, so that they apply only while this node runs the store tasks."""
+        token = _IN_STORE_TASK.set(True)
         try:
             yield
         finally:
-            _RUNS_ONCE.reset(token)
+            _IN_STORE_TASK.reset(token)
 
     async def apply(self, command: Command) -> Any:
         """Run one command on all nodes."""
-        if _RUNS_ONCE.get():
+        if _IN_STORE_TASK.get():
             if not self.runs_store_tasks:
                 raise MetadataBusy("another node runs the tasks of the store now")
+            # The log may choose another node before the command arrives. So the command names the entry that
+            # chose this node, and the replicas refuse it if that choice is outdated.
             command = store_task_command(self._roster.choice, command)
         return await super().apply(command)
 
@@ -528,7 +609,8 @@ class RaftEngine(SqliteEngine):
             await self._log.stop()
 
     async def current(self) -> None:
-        """Wait for an empty entry that is proposed after this call. All waiting calls share one entry."""
+        """Wait until this node has all writes that were acknowledged before this call."""
+        # The barrier is an empty entry that is proposed after this call. All waiting calls share one entry.
         await super().apply(Barrier(id="", at=0))
 
     async def status(self) -> Answer:
@@ -545,6 +627,7 @@ class RaftEngine(SqliteEngine):
                 return
             self._writer.remove(node)
             await asyncio.sleep(POLL_INTERVAL)
+
         if self.membership.in_service(node):
             raise Unavailable("the node is in service: stop it first")
         raise Unavailable("the cluster's log accepts no entries now; try again later")
@@ -558,22 +641,27 @@ class RaftEngine(SqliteEngine):
         address, _, process = holder.rpartition("/")
         if address == self.membership.me.address:
             return await self.is_alive_here(process)
+
         member = next((member for member in self.membership.members if member.address == address), None)
         if member is None:
             return False
+
         try:
             alive = bool(await self.client.ask(member, "GET", f"/alive/{process}"))
         except StorageFault:
             if self.membership.in_service(member.id):
                 return True
             now = monotonic()
-            return now - self._silent.setdefault(address, now) < SILENCE
+            silent_since = self._silent.setdefault(address, now)
+            return now - silent_since < SILENCE
+
         self._silent.pop(address, None)
         return alive
 
     async def ask_nodes_to_unwrap(self, key: DataKey) -> Sequence[KeyAnswer]:
-        """Ask all members. This node is left out if only a command runs on it."""
-        members = [one for one in self.membership.members if self.attached or one.id != self.membership.me.id]
+        """Ask all members to decrypt a data key. Omits this node if only a CLI command runs on it."""
+        own_id = self.membership.me.id
+        members = [member for member in self.membership.members if self.attached or member.id != own_id]
         return await ask_to_unwrap(self.client, members, key)
 
     async def is_alive_here(self, process: str) -> bool:

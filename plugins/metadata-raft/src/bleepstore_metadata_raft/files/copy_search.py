@@ -1,4 +1,13 @@
-"""Asks the other nodes which blobs they have."""
+"""Asks the other nodes which blobs they have. It neither copies nor deletes anything."""
+
+# A *blob* is a file with data of an object. Several *members* (the nodes of the cluster) keep a copy of it.
+#
+# A member whose request fails is *silent*: the search raises no error, stops asking it, and assumes that it
+# has no further copies. So a failure can make the number of copies too low, but never too high.
+#
+# Before a node deletes a surplus copy, it needs a stronger answer, a *promise*. The other member then omits
+# the copies that it is deleting itself, and refuses to answer if it has a different list of members.
+# Otherwise two nodes could each delete their copy because the other has one.
 
 from __future__ import annotations
 
@@ -26,9 +35,9 @@ class CopySearch:
 
     def __init__(self, backend: SpreadBackend) -> None:
         self._backend = backend
-        self._number = backend.membership.number
+        self._membership_number = backend.membership.number
         self.layout = backend.membership.layout
-        """The layout at the beginning of the search."""
+        """The layout when the search began. It changes whenever blobs are assigned to other members."""
         self.silent: set[str] = set()
         """The members that have failed."""
 
@@ -39,7 +48,7 @@ class CopySearch:
             if member.id in self.silent:
                 break
             sizes = [(blob.name, blob.size) for blob in batch]
-            question = {"members": self._number, "blobs": sizes, "any": not is_promise}
+            question = {"members": self._membership_number, "blobs": sizes, "any": not is_promise}
             try:
                 held.update(await self._backend.client.ask(member, "POST", "/held", question))
             except StorageFault:
@@ -47,17 +56,18 @@ class CopySearch:
         return held
 
     async def count(self, blobs: Collection[Blob], enough: int, *, without: str = "") -> dict[str, int]:
-        """The number of copies of each blob on other nodes, up to ``enough``. ``without``: a member."""
+        """Count each blob's copies on other nodes, up to ``enough``. The member ``without`` is not asked."""
         counts = {blob.name: 0 for blob in blobs}
         for member in self._backend.membership.others:
-            if member.id != without:
-                unsure = [blob for blob in blobs if counts[blob.name] < enough]
-                for name in await self.held(member, unsure, is_promise=False):
-                    counts[name] += 1
+            if member.id == without:
+                continue
+            with_too_few = [blob for blob in blobs if counts[blob.name] < enough]
+            for name in await self.held(member, with_too_few, is_promise=False):
+                counts[name] += 1
         return counts
 
     async def having(self, blobs: Sequence[Blob]) -> dict[str, list[Member]]:
-        """All other members that have a copy, by name."""
+        """The other members that have a copy, for the name of each blob."""
         members: dict[str, list[Member]] = {blob.name: [] for blob in blobs}
         for member in self._backend.membership.others:
             for name in await self.held(member, blobs, is_promise=False):
@@ -65,7 +75,10 @@ class CopySearch:
         return members
 
     async def last_copies(self, metadata: MetadataEngine, member: str) -> int:
-        """The number of blobs in the metadata that no node has, except maybe ``member``."""
+        """Count the blobs in use that no node has, except maybe ``member``.
+
+        If there are any, ``cluster remove`` refuses to remove this member without ``--force``.
+        """
         absent = dict[str, Blob]()
         batch = list[Blob]()
         async for blob in metadata.blobs():
@@ -74,15 +87,21 @@ class CopySearch:
                 absent |= await self._absent(batch, member)
                 batch = []
         absent |= await self._absent(batch, member)
+
+        # Check these blobs again. During the scan, a blob may have moved to a node that had already answered,
+        # or its object may have been deleted.
         total = 0
-        # A blob may have moved to a node that was asked before, or its object may have been deleted.
-        size = max(RECHECK, math.ceil(len(absent) / MAX_RECHECKS))
-        for blobs in batches(list(absent.values()), size):
-            if names := list(await self._absent(blobs, member)):
-                total += len({holder.blob for holder in await metadata.holders(names)})
+        batch_size = max(RECHECK, math.ceil(len(absent) / MAX_RECHECKS))
+        for blobs in batches(list(absent.values()), batch_size):
+            still_absent = await self._absent(blobs, member)
+            if still_absent:
+                references = await metadata.holders(list(still_absent))
+                in_use = {reference.blob for reference in references}
+                total += len(in_use)
         return total
 
     async def _absent(self, blobs: Sequence[Blob], member: str) -> dict[str, Blob]:
-        elsewhere = [blob async for blob in in_turns(blobs) if not await self._backend.has(blob)]
-        counts = await self.count(elsewhere, 1, without=member)
-        return {blob.name: blob for blob in elsewhere if not counts[blob.name]}
+        """The blobs that are neither on this node nor on another, by name. ``member`` is not asked."""
+        not_here = [blob async for blob in in_turns(blobs) if not await self._backend.has(blob)]
+        counts = await self.count(not_here, enough=1, without=member)
+        return {blob.name: blob for blob in not_here if counts[blob.name] == 0}

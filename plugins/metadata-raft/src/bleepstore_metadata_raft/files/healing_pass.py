@@ -1,8 +1,19 @@
-"""One pass of ``healing`` over the files of this node.
+"""Finds the files of this node that lack a copy because a member is dead, and sends them to other nodes."""
 
-Like a round of ``repair``, a pass first counts and then copies, and keeps no queue that a crash could lose.
-It never deletes a file.
-"""
+# A *member* is a node of the cluster. It is *dead* after it has been out of service for `cluster.heal_after`,
+# and *draining* while its files move away before its removal. Members in one *zone* can fail together.
+# Each file (*blob*) has its own order of the members. The first members in it are the file's *holders*.
+#
+# A file with a dead holder has a *shortage* if it has too few copies, or if they could be in more zones. Its
+# *sender* is the first member in its order that is in service and has a copy. Only the sender creates
+# *substitutes*, which are copies on further nodes. Every node runs its own passes; `healing` decides when.
+#
+# A pass first counts the shortages, and then finds them again and sends the files. It keeps no queue that a
+# crash could lose. To limit memory, it works on one range of *endings* (the last two hex digits of the
+# names) at a time. It ends early when `must_end` returns true.
+#
+# A pass never deletes a file, and skips *garbage*: files that no object uses any more. If a copy cannot be
+# sent, the pass continues, and reports this in `left` and `obstacles`.
 
 from __future__ import annotations
 
@@ -41,12 +52,15 @@ class Obstacles:
     """The reasons why a pass has left files with too few copies. See :class:`Substitutes`."""
 
     full: set[str] = field(default_factory=set)
+    """The members that lack free space."""
     awaited: set[str] = field(default_factory=set)
+    """The members that should get a copy, do not answer, and are not dead yet."""
     fault: str = ""
+    """The last reason why a copy could not be sent to a member with free space."""
 
 
 class HealingPass:
-    """Call :meth:`count` and then :meth:`send`. Both raise the errors of the engines."""
+    """One pass. Call :meth:`count` and then :meth:`send`. Both raise the errors of the engines."""
 
     def __init__(
         self,
@@ -61,55 +75,67 @@ class HealingPass:
         self._dead = dead
         self._must_end = must_end
         self._search = CopySearch(backend)
-        self._ranges: list[range] = []
+        self._ranges_to_send: list[range] = []
         self.left = 0
         """The number of files that this node must still send."""
         self.created = 0
+        """The number of copies that this pass has sent."""
         self.other_senders: set[str] = set()
         """The members that must send files of which this node also has a copy."""
         self.obstacles = Obstacles()
 
     async def count(self) -> None:
+        """Count the files that this node must send, and remember the ranges that contain them."""
         async for endings, names in slice_ranges(self._backend, self._metadata):
-            before = self.left
+            left_before = self.left
             async for batch in self._batches(endings, names):
                 self.left += len(await self._own_shortages(batch))
-            if self.left > before:
-                self._ranges.append(endings)
+            if self.left > left_before:
+                self._ranges_to_send.append(endings)
 
     async def send(self) -> None:
+        """Send the files of the ranges in which :meth:`count` found shortages."""
         failed = 0
-        for endings in self._ranges:
+        for endings in self._ranges_to_send:
             async for batch in self._batches(endings, await stored_names(self._backend, endings)):
-                # A copy that arrived after its node had removed the garbage would never be deleted.
+                # While this block reads, no node removes files that become garbage. It must cover both the
+                # check and the transfer: a copy that arrived after the removal would never be deleted.
                 with self._metadata.reading():
-                    failed += await self._send(await self._own_shortages(batch))
+                    shortages = await self._own_shortages(batch)
+                    failed += await self._send(shortages)
+
+        # After an early end, `failed` lacks the files that were skipped.
         if not self._must_end():
             self.left = failed
 
     async def _batches(self, endings: range, names: set[str]) -> AsyncIterator[Sequence[Blob]]:
-        """Those of the files ``names`` that are in use and have a dead holder."""
+        """Yield the files among ``names`` that are in use and have a dead holder."""
         if self._must_end():
             return
+
         placement = self._backend.copies.placement
         blobs = {}
         async for blob in self._metadata.blobs(endings):
             if blob.name in names and not self._dead.isdisjoint(placement.holders(blob.name)):
                 blobs[blob.name] = blob
+
         for batch in batches(list(blobs.values()), QUESTION):
             if self._must_end():
                 return
             yield batch
 
     async def _own_shortages(self, blobs: Sequence[Blob]) -> list[Shortage]:
-        """The blobs that this node must send."""
-        # A pass can take hours, so members that have returned to service are asked again.
+        """The shortages whose sender is this node. Also adds to ``other_senders``."""
+        # The search skips *silent* members, whose requests have failed. A pass can take hours, so the members
+        # that are in service now are asked again.
         self._search.silent = set(filter(self._membership.has_left, self._search.silent))
-        # A dead member may still answer. Its copies do not count, because nothing would report its end.
+        # A dead member may still answer. Its copies do not count, because nothing would report if it stopped.
         self._search.silent |= self._dead
+
         deleted = await self._metadata.garbage_among([blob.name for blob in blobs])
         in_use = [blob for blob in blobs if blob.name not in deleted]
         elsewhere = await self._search.having(in_use)
+
         shortages = []
         for blob in in_use:
             shortage = self._shortage(blob, [self._membership.me, *elsewhere[blob.name]])
@@ -122,19 +148,24 @@ class HealingPass:
         return shortages
 
     def _shortage(self, blob: Blob, having: list[Member]) -> Shortage | None:
+        """The shortage of a file that the members ``having`` have, or ``None`` if it needs no copy."""
         placement = self._backend.copies.placement
         holders = placement.holders(blob.name)
         expected = set(holders) - self._dead
-        owners = {member.id for member in having}
-        lasting = expected | (owners - self._membership.draining)
+        with_copy = {member.id for member in having}
+
+        # A living holder counts even without a copy, because its own repair fetches one.
+        lasting = expected | (with_copy - self._membership.draining)
         lacking = max(len(holders) - len(lasting), 0)
         if not lacking and not self._lacks_zone(lasting):
             return None
-        # The holders come first in the order. If all of them are dead, a substitute continues.
+
+        # The holders come first in the order. If all of them are dead, a node with a substitute sends.
         senders = (
-            id for id in placement.order(blob.name) if id in owners and self._membership.in_service(id)
+            id for id in placement.order(blob.name) if id in with_copy and self._membership.in_service(id)
         )
-        return Shortage(blob, having, expected, lacking, sender=next(senders, self._membership.me.id))
+        sender = next(senders, self._membership.me.id)
+        return Shortage(blob, having, expected, lacking, sender)
 
     def _lacks_zone(self, having: set[str]) -> bool:
         """Whether copies share a zone, although a member in a further zone could take one."""
@@ -160,10 +191,13 @@ class HealingPass:
                 # Later writes are not in the count, so it must not reach 0 before the pass ends.
                 self.left = max(self.left - 1, 1)
 
+        # The files with the fewest copies come first, because another failure could lose them.
         by_urgency = sorted(shortages, key=lambda shortage: len(shortage.having))
         await for_each(by_urgency, send, until=self._must_end)
+
         if failed:
             self.obstacles.full |= substitutes.full
             self.obstacles.awaited |= substitutes.awaited
-            self.obstacles.fault = substitutes.fault or self.obstacles.fault
+            if substitutes.fault:
+                self.obstacles.fault = substitutes.fault
         return failed

@@ -71,7 +71,7 @@ class NodeShares:
         return _placement(members, self.replicas, frozenset(self.draining))
 
     def _suggest(self, disks: Mapping[str, int]) -> Mapping[str, int]:
-        sizes = {one.id: disks.get(one.id, 0) for one in self.members if one.id not in self.draining}
+        sizes = {node.id: disks.get(node.id, 0) for node in self.members if node.id not in self.draining}
         # Nodes on one machine may share a disk. Its size then says nothing about their space.
         hosts = {split_address(member.address)[0] for member in self.members}
         if not sizes or not all(sizes.values()) or len(hosts) < len(self.members):
@@ -80,7 +80,8 @@ class NodeShares:
             return {}
         weights = _small_weights(sizes)
         sites = {id: Site(weight, self._site(id).zone) for id, weight in weights.items()}
-        before, after = (_capacity(sizes, self._shares(one)) for one in (self.sites, sites))
+        before = _capacity(sizes, self._shares(self.sites))
+        after = _capacity(sizes, self._shares(sites))
         return weights if after >= GAIN * before else {}
 
 
