@@ -1,8 +1,28 @@
-"""Reads: point reads run on the event loop, reads that can take long in a thread.
+"""The read-only connections of one process, its cache of buckets, and the *point reads*: look-ups of one row.
 
-A point read takes 5 us, and a switch to a thread many times that. A page of a listing takes one switch: with
-a delimiter it seeks past each common prefix, so that its cost depends only on the entries of the page.
+A missing row gives ``None``. Damage raises MetadataDamaged or DamagedInline, and other errors of SQLite raise
+MetadataUnavailable.
 """
+
+# A point read runs on the event loop: it takes 5 us, and a switch to a thread many times that. Reads that can
+# take long run in one thread. A page of a listing takes one switch. With a delimiter it seeks past each
+# common prefix, so that its cost depends only on the entries of the page.
+#
+# Terms:
+#
+#   seq          The sequence number of a command. Each version has one, and its version id contains it.
+#   bucket_seq   The seq of the last change of any bucket or user. All processes see it in their `horizon`.
+#   current      The table with the latest version of each key, unless that is a delete marker.
+#   history      The table with all older versions and all delete markers.
+#   inline       The bytes of a small object or part are in the database, with a CRC.
+#   document     A named setting of a bucket, or a record of IAM, such as a user.
+#   hidden       A snapshot, an unfinished fork or a dropped bucket. Its name contains HIDDEN (`@`). It counts
+#                as missing unless the name has the type HiddenName, which the text of a request never has.
+#   intent       The record of a write that a gateway has begun in its cloud, and not yet committed.
+#   garbage      Blobs (stored bytes) that nothing uses any more, and that wait for their removal.
+#
+# `check` and `check_where` compare rows with their checksums, which the SQL calls `seal`. They also run if a
+# read finds nothing, because damage can hide a row. A damaged object would otherwise look like a deleted one.
 
 from __future__ import annotations
 
@@ -108,6 +128,12 @@ _BUCKET_WIDTH = len(BUCKET_COLUMNS.split(", "))
 _OBJECT_WIDTH = len(OBJECT_COLUMNS.split(", "))
 _SEQ = OBJECT_COLUMNS.split(", ").index("c.seq")
 _INLINE = OBJECT_COLUMNS.split(", ").index("c.inline")
+# The positions of the columns that follow those of the object.
+_CHECKSUM = _OBJECT_WIDTH  # in _OBJECT and _OBJECT_DATA
+_IS_MARKER = _OBJECT_WIDTH  # in _VERSION and _VERSION_DATA
+_CRC = _OBJECT_WIDTH + 1
+_DATA = _OBJECT_WIDTH + 2
+_DOCUMENT_NAME_BYTES = 200  # an estimate of the memory for one cached name
 MAX_BUCKETS = MOST_BUCKETS = 16_384  # with its old name
 """Maximum number of cached buckets. Each user may have a bucket."""
 MAX_BUCKET_BYTES = 16 * 1024 * 1024
@@ -119,26 +145,28 @@ class Reader:
 
     def __init__(self, path: Path, horizon: ReadHorizon, *, records_damage: bool = False) -> None:
         self._path = path
-        self._records_damage = records_damage
+        self._records_damage = records_damage  # whether to report damage as a problem of the store
         self._horizon = horizon
+
         self._buckets: dict[str, BucketRecord] = {}
         self._bucket_bytes = 0
-        self._buckets_of = 0
+        self._cached_bucket_seq = 0
         """The ``bucket_seq`` for which the cache is valid."""
+
         self.prefetcher = PagePrefetcher(path)
         self._connection = connect(path, read_only=True)
-        self._long = connect(path, read_only=True)
-        self.part_offsets = PartOffsets(self._long)
+        self._thread_connection = connect(path, read_only=True)
+        self.part_offsets = PartOffsets(self._thread_connection)
         self._thread = SharedThreads(1, "bleepstore-reader")
         if not has_checksum_tables(self._connection):  # an older backup
             attach_empty_checksums(self._connection)
-            attach_empty_checksums(self._long)
+            attach_empty_checksums(self._thread_connection)
 
     def close(self) -> None:
         """Close the connections after the running reads. Idempotent."""
-        self._thread.shutdown()
+        self._thread.shutdown()  # first: a running read still uses its connection
         self.prefetcher.close()
-        self._long.close()
+        self._thread_connection.close()
         self._connection.close()
 
     async def long(self, read: Callable[[sqlite3.Connection], T]) -> T:
@@ -146,7 +174,7 @@ class Reader:
         loop = asyncio.get_running_loop()
         try:
             with pausing_for_thread():
-                return await loop.run_in_executor(self._thread, read, self._long)
+                return await loop.run_in_executor(self._thread, read, self._thread_connection)
         except sqlite3.Error as error:
             raise self._unavailable(error) from error
 
@@ -159,14 +187,15 @@ class Reader:
         """All rows of a query, read in the thread."""
         return await self.long(lambda db: db.execute(sql, values).fetchall())
 
-    def _one(self, sql: str, values: Any) -> Any:
+    def _point_read(self, sql: str, values: Any) -> Any:
         begun = monotonic()
         try:
             row = self._connection.execute(sql, values).fetchone()
         except sqlite3.Error as error:
             raise self._unavailable(error) from error
+
         took = monotonic() - begun
-        if took > NOTICEABLE:
+        if took > NOTICEABLE:  # the event loop may have waited for the disk
             self.prefetcher.took(took)
         return row
 
@@ -195,74 +224,103 @@ class Reader:
 
     def bucket(self, name: str) -> BucketRecord | None:
         """One bucket. Every request asks for one, so it is cached until any bucket changes."""
-        known = self._buckets
-        now = self._horizon.bucket_seq
-        if now != self._buckets_of:
-            known.clear()
-            self._buckets_of = now
-        found = known.get(name)
-        if found is None:
-            if _is_concealed(name):
-                return None
-            row = self._one(_BUCKET, (name,))
-            self.check_where("buckets", "name = ?1", (name,))
-            if row is None:
-                return None
-            if HIDDEN in name:  # in the cache, a request would find it
-                return bucket_record(row)
-            if not known or len(known) >= MAX_BUCKETS or self._bucket_bytes >= MAX_BUCKET_BYTES:
-                known.clear()
-                self._bucket_bytes = 0
-            found = known[name] = bucket_record(row)
-            self._bucket_bytes += len(found.acl or b"") + 200 * len(found.documents)
-        return found
+        # Read the seq before the row. Otherwise an outdated row could be cached under a newer seq.
+        cache = self._buckets
+        bucket_seq = self._horizon.bucket_seq
+        if bucket_seq != self._cached_bucket_seq:
+            cache.clear()
+            self._cached_bucket_seq = bucket_seq
+
+        record = cache.get(name)
+        if record is not None:
+            return record
+        if _is_concealed(name):
+            return None
+
+        row = self._point_read(_BUCKET, (name,))
+        self.check_where("buckets", "name = ?1", (name,))
+        if row is None:
+            return None
+        if HIDDEN in name:  # never cached, because a request would find it in the cache
+            return bucket_record(row)
+
+        is_full = len(cache) >= MAX_BUCKETS or self._bucket_bytes >= MAX_BUCKET_BYTES
+        if is_full:
+            cache.clear()
+        if not cache:
+            self._bucket_bytes = 0
+        record = bucket_record(row)
+        cache[name] = record
+        self._bucket_bytes += len(record.acl or b"") + _DOCUMENT_NAME_BYTES * len(record.documents)
+        return record
 
     def bucket_document(self, bucket: int, name: str) -> bytes | None:
-        row = self._one("SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name))
+        row = self._point_read(
+            "SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name)
+        )
         self.check("bucket_documents", bucket, name)
         return None if row is None else row[0]
 
     def lock(self, bucket: int, key: str, seq: int) -> Lock | None:
-        row = self._one(LOCK, (bucket, key.encode(), seq))
+        row = self._point_read(LOCK, (bucket, key.encode(), seq))
         self.check("locks", bucket, key.encode(), seq)
         return None if row is None else lock_record(row)
 
     def object(
         self, bucket: str, key: str, version: str | None, *, data: bool
     ) -> tuple[BucketRecord | None, ObjectRecord | None]:
-        """Bucket and object of one state. Raises Damaged if the checksum of inline bytes differs."""
+        """A bucket and a version (by default the latest) of one moment. ``data``: with inline bytes."""
         while True:
-            found = self.bucket(bucket)
-            if found is None:
+            record = self.bucket(bucket)
+            if record is None:
                 return None, None
+
             if version is None:
-                row = self._one(_OBJECT_DATA if data else _OBJECT, (found.id, key.encode()))
-                if row is None or row_checksum(*row[:_OBJECT_WIDTH]) != row[_OBJECT_WIDTH]:
-                    self.check("current", found.id, key.encode())
+                # The query also returns the checksum, so an intact object needs no second statement.
+                query = _OBJECT_DATA if data else _OBJECT
+                row = self._point_read(query, (record.id, key.encode()))
+                if row is None or row_checksum(*row[:_OBJECT_WIDTH]) != row[_CHECKSUM]:
+                    # This passes if the key has no object, or if the table has no checksums yet.
+                    self.check("current", record.id, key.encode())
             else:
-                row = self._version(found.id, key, version, data=data)
-            if self._horizon.bucket_seq == self._buckets_of:
-                break  # else the bucket's permissions may have changed before this object was written
+                row = self._version(record.id, key, version, data=data)
+
+            # If any bucket has changed since, read both again. Otherwise the old permissions of the bucket
+            # could allow access to an object that was written after they were revoked.
+            if self._horizon.bucket_seq == self._cached_bucket_seq:
+                break
+
         if row is None:
-            return found, None
-        content = checked_inline(row[-2], row[-1], key) if data and row[_INLINE] == 1 else None
-        return found, object_record(row[:_OBJECT_WIDTH], content)
+            return record, None
+        content = None
+        if data and row[_INLINE] == 1:
+            content = checked_inline(row[_CRC], row[_DATA], key)
+        return record, object_record(row[:_OBJECT_WIDTH], content)
 
     def _version(self, bucket: int, key: str, version: str, *, data: bool) -> Any:
-        """A version in the form of a row of ``current``; ``None`` for a delete marker."""
+        """The row of a version; ``None`` if it is missing or is a delete marker."""
         query = _VERSION_DATA if data else _VERSION
         if version == NULL_VERSION:
-            row = self._one(query.format(_BY_NULL), (bucket, key.encode()))
+            row = self._point_read(query.format(_BY_NULL), (bucket, key.encode()))
         else:
             row = self._by_id(query.format(_BY_ID), bucket, key, version)
-        if row is None or row[_OBJECT_WIDTH] is None:
+
+        if row is None:  # damage could hide it in either table
             self.check("current", bucket, key.encode())
-        if row is None or row[_OBJECT_WIDTH] is not None:
-            self._check_older(bucket, key, version, None if row is None else row[_SEQ])
-        return None if row is None or row[_OBJECT_WIDTH] else row
+            self._check_older(bucket, key, version, seq=None)
+            return None
+
+        is_current = row[_IS_MARKER] is None
+        if is_current:
+            self.check("current", bucket, key.encode())
+            return row
+
+        self._check_older(bucket, key, version, row[_SEQ])
+        return None if row[_IS_MARKER] else row
 
     def _check_older(self, bucket: int, key: str, version: str, seq: int | None) -> None:
         """Check the row of a version id in ``history``. ``seq``: that of the row, if it was found."""
+        # Without a row, check the place where it would be. The id `null` does not name such a place.
         if seq is None and version == NULL_VERSION:
             try:
                 check_no_null(self._connection, bucket, key.encode())
@@ -274,76 +332,107 @@ class Reader:
 
     def _by_id(self, query: str, bucket: int, key: str, version: str) -> Any:
         """The row of a query with the parameters bucket, key, seq and version id."""
-        row = self._one(query, (bucket, key.encode(), version_seq(version), version))
-        if row is None and (seq := self.kept_seq(bucket, key, version)) is not None:
-            return self._one(query, (bucket, key.encode(), seq, version))
-        return row
+        row = self._point_read(query, (bucket, key.encode(), version_seq(version), version))
+        if row is not None:
+            return row
+
+        # A replica or an imported version keeps the id from its source, so its seq must be looked up.
+        seq = self.kept_seq(bucket, key, version)
+        if seq is None:
+            return None
+        return self._point_read(query, (bucket, key.encode(), seq, version))
 
     def kept_seq(self, bucket: int, key: str, version: str, *, imported: bool = True) -> int | None:
         """The seq of a replica or an ``imported`` version, whose ids do not contain it; else ``None``."""
         if self.feature_level() < REPLICATION_LEVEL:  # a backup of an older store lacks the table
             return None
-        row = self._one(KEPT_SEQ if imported else REPLICA_SEQ, (bucket, key.encode(), version))
+        query = KEPT_SEQ if imported else REPLICA_SEQ
+        row = self._point_read(query, (bucket, key.encode(), version))
         self.check_where("replicas", OF_KEPT_ID, (bucket, key.encode(), version))
         return None if row is None else int(row[0])
 
     def delete_marker(self, bucket: int, key: str, version: str | None) -> DeleteMarker | None:
         """A delete marker by its version id; without an id the latest version, if it is a delete marker."""
         if version is None:
-            row = self._one(_LATEST_MARKER, (bucket, key.encode()))
+            row = self._point_read(_LATEST_MARKER, (bucket, key.encode()))
             self.check_where("history", NEWEST, (bucket, key.encode()))
-            return DeleteMarker(row[0], row[1]) if row is not None and row[2] else None
+            if row is None:
+                return None
+            marker_id, modified, is_latest_marker = row
+            return DeleteMarker(marker_id, modified) if is_latest_marker else None
+
         if version == NULL_VERSION:
-            row = self._one(f"{_MARKER} AND {IS_NULL_VERSION}", (bucket, key.encode()))
+            row = self._point_read(f"{_MARKER} AND {IS_NULL_VERSION}", (bucket, key.encode()))
         else:
             row = self._by_id(f"{_MARKER} AND seq = ? AND version = ?", bucket, key, version)
-        self._check_older(bucket, key, version, None if row is None else row[2])
-        return None if row is None else DeleteMarker(*row[:2])
+        if row is None:
+            self._check_older(bucket, key, version, seq=None)
+            return None
+
+        marker_id, modified, seq = row
+        self._check_older(bucket, key, version, seq)
+        return DeleteMarker(marker_id, modified)
 
     async def fetch_object(self, bucket: str, key: str, *, data: bool) -> None:
         """Prefetch the database pages that :meth:`object` needs, so that it does not wait for the disk."""
-        found = self.bucket(bucket)
-        if found is not None:
-            await self.prefetcher.fetch(_OBJECT_DATA if data else _OBJECT, (found.id, key.encode()))
+        record = self.bucket(bucket)
+        if record is not None:
+            query = _OBJECT_DATA if data else _OBJECT
+            await self.prefetcher.fetch(query, (record.id, key.encode()))
 
     def inline(self, blob: str) -> bytes | None:
-        row = self._one(READ_INLINE, (blob,))
-        return None if row is None else checked_inline(row[0], row[1], blob)
+        row = self._point_read(READ_INLINE, (blob,))
+        if row is None:
+            return None
+        crc, data = row
+        return checked_inline(crc, data, blob)
 
     def upload(self, bucket: str, key: str, upload: str) -> tuple[BucketRecord | None, UploadRecord | None]:
         if _is_concealed(bucket):
             return None, None
-        row = self._one(_UPLOAD, (upload, key.encode(), bucket))
+
+        # One statement reads the bucket and the upload, so both are of the same moment.
+        row = self._point_read(_UPLOAD, (upload, key.encode(), bucket))
         self.check_where("buckets", "name = ?1", (bucket,))
         self.check("uploads", upload)
         if row is None:
             return None, None
-        found = bucket_record(row[:_BUCKET_WIDTH])
-        return found, None if row[_BUCKET_WIDTH] is None else upload_record(row[_BUCKET_WIDTH:])
+
+        record = bucket_record(row[:_BUCKET_WIDTH])
+        has_upload = row[_BUCKET_WIDTH] is not None
+        if not has_upload:
+            return record, None
+        return record, upload_record(row[_BUCKET_WIDTH:])
 
     def feature_level(self) -> int:
-        return int(self._one(LEVEL, ())[0])
+        (level,) = self._point_read(LEVEL, ())
+        return int(level)
 
     def has_quota(self, owner: str, bucket: int) -> bool:
-        return self._one(_QUOTA, (owner, bucket)) is not None
+        # The quota of the owner counts, too. Its row has the bucket id 0.
+        return self._point_read(_QUOTA, (owner, bucket)) is not None
 
     def uncounted_bucket(self) -> tuple[str, int] | None:
-        """Owner and id of a bucket whose overhead is not counted yet."""
-        row = self._one("SELECT owner, bucket_id FROM overhead WHERE since IS NOT NULL LIMIT 1", ())
-        return None if row is None else (str(row[0]), int(row[1]))
+        """Owner and id of a bucket whose metadata bytes are not counted yet."""
+        row = self._point_read("SELECT owner, bucket_id FROM overhead WHERE since IS NOT NULL LIMIT 1", ())
+        if row is None:
+            return None
+        owner, bucket = row
+        return str(owner), int(bucket)
 
     def intent(self, bucket: int, key: str) -> Intent | None:
-        row = self._one(f"{INTENTS} WHERE i.bucket_id = ? AND i.key = ?", (bucket, key.encode()))
+        row = self._point_read(f"{INTENTS} WHERE i.bucket_id = ? AND i.key = ?", (bucket, key.encode()))
         self.check("intents", bucket, key.encode())
         return None if row is None else intent_record(row)
 
     def iam_document(self, name: str) -> IamDocument | None:
-        row = self._one("SELECT name, seq, body FROM iam WHERE name = ?", (name,))
+        row = self._point_read("SELECT name, seq, body FROM iam WHERE name = ?", (name,))
         self.check("iam", name)
         return None if row is None else IamDocument(*row)
 
     async def garbage(self, oldest: int, limit: int, after: tuple[int, str]) -> Sequence[Garbage]:
-        """Garbage up to the seq ``oldest``. Raises MetadataDamaged: a node of a cluster must skip none."""
+        """A page of the garbage up to the seq ``oldest``."""
+        # A damaged row fails the whole page, because a node of a cluster must not skip any garbage.
         page = "seq <= ?1 AND (seq, blob) > (?2, ?3) ORDER BY seq, blob LIMIT ?4"
         values = (oldest, *after, limit)
         rows = await self.rows(f"SELECT {GARBAGE_COLUMNS} FROM garbage WHERE {page}", values)
@@ -351,12 +440,16 @@ class Reader:
         return [garbage_record(row) for row in rows]
 
     async def notified_bucket(self, name: str, seq: int) -> tuple[BucketRecord, bytes] | None:
-        row = self._one(
+        # Notification rules that were changed or deleted are kept, with their bucket, for waiting events.
+        row = self._point_read(
             f"SELECT {BUCKET_COLUMNS}, b.body FROM notified_buckets b WHERE b.name = ? AND b.until > ? "
             "ORDER BY b.until LIMIT 1",
             (name, seq),
         )
-        return None if row is None else (bucket_record(row[:-1]), row[-1])
+        if row is None:
+            return None
+        *columns, configuration = row
+        return bucket_record(columns), configuration
 
 
 def _is_concealed(name: str) -> bool:

@@ -1,7 +1,34 @@
-"""The reads of all engines that store their metadata in an SQLite database.
+"""The reads of all engines that store their metadata in SQLite. :class:`MetadataEngine` documents them.
 
-Point reads are methods of :class:`Reader`. Other queries run in its thread, and full scans in :class:`Scan`.
+Nothing here changes the database or checks permissions.
 """
+
+# Each method chooses where its query runs:
+#
+#   _reader.long, _reader.rows   In the reader's thread: pages of listings, and other reads of many rows.
+#   _scan                        On a separate connection: searches and reads of whole tables.
+#   the rest of _reader          On the event loop: *point reads*, which look up one row or a few.
+#
+# A failed read raises MetadataUnavailable. The `check` functions compare rows with their checksums, and a
+# difference raises MetadataDamaged. Listings of buckets, keys and uploads make no such check. `task_reads`
+# leaves damaged rows out, so that one row cannot stop a background task.
+#
+# Terms:
+#
+#   seq             The sequence number of a command.
+#   blob            Stored bytes with a name. An *inline* blob is in the database.
+#   segment         A range of bytes in a blob. An upload or a multipart object has a *list* of segments and
+#                   parts. The argument `segments` is the number of that list.
+#   garbage         Blobs that nothing uses any more, and that wait for their removal.
+#   horizon         Knows the oldest seq that a request is still reading. Later garbage is not returned.
+#   hidden bucket   A snapshot, an unfinished fork or a dropped bucket.
+#   overhead        The bytes of metadata that a quota counts in addition to the sizes of objects.
+#   native layout   The backend, such as a cloud (*upstream*), stores each object under its own key. An
+#                   *intent* records a write that has begun there, and is not committed yet.
+#   sink            A consumer of events. Its `cursor` is the seq of the last event that it has handled.
+#
+# A page is read with `limit + 1`: the extra row shows that it is truncated. Imports inside methods keep these
+# modules out of the memory of servers that never need them.
 
 from __future__ import annotations
 
@@ -84,7 +111,7 @@ if TYPE_CHECKING:
 
 # Names are ASCII: those with the prefix sort below the prefix followed by the last code point.
 _NAMES_PAGE = "name > ?1 AND name >= ?2 AND name < ?2 || char(0x10FFFF) ORDER BY name LIMIT ?3"
-_IS_OPEN = f"NOT instr(name, '{HIDDEN}')"
+_IS_VISIBLE = f"NOT instr(name, '{HIDDEN}')"
 _PART = f"""
     SELECT (SELECT start FROM segments WHERE list = ?1 AND part = ?2 ORDER BY n LIMIT 1), {PART_COLUMNS}
     FROM parts WHERE list = ?1 AND number = ?2"""
@@ -92,6 +119,7 @@ _PART_SEGMENTS = """
     SELECT blob, blob_size, offset, length, inline, token, number, size, etag, modified, checksum
     FROM parts p LEFT JOIN segments s ON s.list = p.list AND s.part = p.number
     WHERE p.list = ? AND number = ? ORDER BY n"""
+_SEGMENT_WIDTH = 6  # the columns of _PART_SEGMENTS before those of the part
 _BACKLOGS = """
     SELECT name, (SELECT count(*) FROM events WHERE seq > cursor),
         (SELECT at FROM events WHERE seq > cursor ORDER BY seq LIMIT 1)
@@ -162,15 +190,15 @@ class SqliteReads(MetadataEngine):
         return await super().quotas(bucket)
 
     async def over_quota(self) -> Sequence[Usage]:
-        # This reads all versions if the store does not count their overhead yet.
-        found = []
+        exceeded = []
         limited = await self._reader.rows("SELECT owner, bucket_id FROM usage WHERE max_bytes IS NOT NULL")
         for used in await self._usages(limited):
             if self._reader.feature_level() < QUOTA_LEVEL:
+                # The store does not count the overhead yet, so this reads all versions.
                 used.overhead = await self._scan.overhead(used.owner, used.bucket)
             if used.max_bytes is not None and used.counted_bytes > used.max_bytes:
-                found.append(used)
-        return found
+                exceeded.append(used)
+        return exceeded
 
     async def find_damage(self) -> Sequence[str]:
         return await self._scan.find_damage()
@@ -194,20 +222,20 @@ class SqliteReads(MetadataEngine):
         return await self._reader.long(lambda db: _buckets_page(db, None, prefix, after, limit))
 
     async def intact_buckets(self, *, after: str, limit: int) -> Sequence[BucketRecord]:
-        """The buckets whose rows are not damaged, also hidden ones."""
+        """The buckets whose rows are not damaged, including hidden ones."""
         return await task_reads.buckets(self._reader, after, limit)
 
     @property
     def iam_seq(self) -> int:
-        return self._horizon.bucket_seq
+        return self._horizon.bucket_seq  # changes of buckets and of IAM documents share this seq
 
     async def iam_document(self, name: str) -> IamDocument | None:
         return self._reader.iam_document(name)
 
     async def iam_documents(self, prefix: str, *, after: str = "", limit: int = 1000) -> Listing[IamDocument]:
-        page = after, prefix, limit + 1
+        values = (after, prefix, limit + 1)
         rows = await self._reader.long(
-            lambda db: checked_rows(db, "name, seq, body", "iam", _NAMES_PAGE, page)
+            lambda db: checked_rows(db, "name, seq, body", "iam", _NAMES_PAGE, values)
         )
         return Listing(entries=[IamDocument(*row) for row in rows[:limit]], truncated=len(rows) > limit)
 
@@ -231,6 +259,8 @@ class SqliteReads(MetadataEngine):
     async def object(
         self, bucket: str, key: str, version: str | None = None, *, data: bool = False
     ) -> tuple[BucketRecord | None, ObjectRecord | None]:
+        # If the event loop has recently waited for the disk, a thread loads the pages first. `until` is
+        # usually 0, and testing it first saves each request the call of `likely`.
         if self._reader.prefetcher.until and self._reader.prefetcher.likely:
             await self._reader.fetch_object(bucket, key, data=data)
         return self._reader.object(bucket, key, version, data=data)
@@ -258,8 +288,14 @@ class SqliteReads(MetadataEngine):
     ) -> Listing[VersionEntry]:
         from bleepstore.sqlite.listings.version_listing import versions_page
 
-        if after[1] and (seq := self._reader.kept_seq(bucket, *after)) is not None:
-            after = after[0], place_id(seq)
+        # The page continues after the seq that the version id contains. A replica or an imported version
+        # keeps the id from its source, so that id is replaced by one with the right seq.
+        after_key, after_version = after
+        if after_version:
+            seq = self._reader.kept_seq(bucket, after_key, after_version)
+            if seq is not None:
+                after = (after_key, place_id(seq))
+
         return await self._reader.long(lambda db: versions_page(db, bucket, prefix, delimiter, after, limit))
 
     async def delete_marker(self, bucket: int, key: str, version: str | None = None) -> DeleteMarker | None:
@@ -281,11 +317,9 @@ class SqliteReads(MetadataEngine):
 
     async def parts(self, segments: int, *, after: int = 0, limit: int = 10_000) -> Sequence[PartRecord]:
         page = "list = ?1 AND number > ?2 ORDER BY number LIMIT ?3"
+        values = (segments, after, limit)
         return await self._reader.long(
-            lambda db: [
-                part_record(row)
-                for row in checked_rows(db, PART_COLUMNS, "parts", page, (segments, after, limit))
-            ]
+            lambda db: [part_record(row) for row in checked_rows(db, PART_COLUMNS, "parts", page, values)]
         )
 
     async def part(self, segments: int, number: int) -> tuple[int, PartRecord] | None:
@@ -296,19 +330,22 @@ class SqliteReads(MetadataEngine):
         rows = await self._reader.rows(_PART_SEGMENTS, (segments, number))
         self._reader.check("parts", segments, number)
         await self._reader.long(lambda db: check(db, "segments", segments, number))
+        if not rows:
+            return None
+
         spans = [
             Segment(blob=blob, blob_size=size, offset=offset, length=length, inline=inline == 1, token=token)
             for blob, size, offset, length, inline, token, *_ in rows
             if blob is not None  # an empty part has no segment
         ]
-        return (part_record(rows[0][6:]), spans) if rows else None
+        part = part_record(rows[0][_SEGMENT_WIDTH:])  # each row repeats the columns of the part
+        return part, spans
 
     async def parts_total(self, segments: int) -> tuple[int, int, int]:
         sums = "count(*), coalesce(sum(size), 0), coalesce(max(modified), 0)"
-        ((count, size, last),) = await self._reader.rows(
-            f"SELECT {sums} FROM parts WHERE list = ?", (segments,)
-        )
-        return count, size, last
+        rows = await self._reader.rows(f"SELECT {sums} FROM parts WHERE list = ?", (segments,))
+        count, size, last_modified = rows[0]
+        return count, size, last_modified
 
     async def inline_data(self, blob: str) -> bytes | None:
         return self._reader.inline(blob)
@@ -346,7 +383,7 @@ class SqliteReads(MetadataEngine):
         return await task_reads.upstream_states(self._reader, bucket.id, after, limit)
 
     async def is_alive(self, holder: str) -> bool:
-        """Whether that process has its file in ``-readers/`` locked."""
+        """Whether the process ``holder`` still locks its file in ``-readers/``."""
         return self._horizon.is_alive(holder)
 
     # --- upkeep -----------------------------------------------------------------------------------------
@@ -358,18 +395,22 @@ class SqliteReads(MetadataEngine):
         return await task_reads.garbage(self._reader, self._horizon.oldest(), limit, after)
 
     async def known(self, blobs: Sequence[str]) -> set[str]:
-        return await self._scan.known_for_certain(blobs) if blobs else set()
+        if not blobs:
+            return set()
+        return await self._scan.known_for_certain(blobs)
 
     async def garbage_among(self, blobs: Sequence[str]) -> set[str]:
-        """Those of these blobs that have a record of garbage.
+        """Select the blobs that are recorded as garbage.
 
         This uses an index and checks no row. It may spare work, but must never justify removing a file.
         """
         query = "SELECT blob FROM garbage WHERE blob IN (SELECT value FROM json_each(?))"
-        return {blob for (blob,) in await self._reader.rows(query, (json.dumps(list(blobs)),))}
+        rows = await self._reader.rows(query, (json.dumps(list(blobs)),))
+        return {blob for (blob,) in rows}
 
     async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:
-        if not await self._reader.long(lambda db: db.execute("SELECT 1 FROM uploads LIMIT 1").fetchall()):
+        any_upload = await self._reader.rows("SELECT 1 FROM uploads LIMIT 1")
+        if not any_upload:
             return []  # a scan would import aiosqlite and start a thread
         return await task_reads.expired_uploads(self._reader, self._scan, before, limit)
 
@@ -393,9 +434,7 @@ class SqliteReads(MetadataEngine):
     async def objects_at(
         self, bucket: int, time: int, *, prefix: str, delimiter: str, after: str, limit: int
     ) -> PastListing:
-        from bleepstore.sqlite.feature_reads.past_versions import (
-            objects_at,  # here, because few servers need it
-        )
+        from bleepstore.sqlite.feature_reads.past_versions import objects_at
 
         return await self._reader.long(
             lambda db: objects_at(db, bucket, time, prefix, delimiter, after, limit)
@@ -449,31 +488,50 @@ class SqliteReads(MetadataEngine):
 def _buckets_page(
     db: sqlite3.Connection, owner: str | None, prefix: str, after: str, limit: int
 ) -> Listing[BucketRecord]:
-    """A page of the buckets of an owner, or without one of all accounts. It omits hidden buckets."""
-    of_owner = "" if owner is None else "owner = ?4 AND "
-    rows = db.execute(
-        f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE {of_owner}{_IS_OPEN} AND {_NAMES_PAGE}",
-        (after, prefix, limit + 1, *([] if owner is None else [owner])),
-    ).fetchall()
+    """A page of the visible buckets of ``owner``, or of all accounts if it is ``None``."""
+    of_owner = ""
+    values = [after, prefix, limit + 1]
+    if owner is not None:
+        of_owner = "owner = ?4 AND "
+        values.append(owner)
+
+    query = f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE {of_owner}{_IS_VISIBLE} AND {_NAMES_PAGE}"
+    rows = db.execute(query, values).fetchall()
     return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
 
 
 def _part(
     db: sqlite3.Connection, offsets: PartOffsets, segments: int, number: int
 ) -> tuple[int, PartRecord] | None:
+    """The offset of a part in its object, and its record."""
     row = db.execute(_PART, (segments, number)).fetchone()
     check(db, "segments", segments, number)
-    if row is None or row[0] is not None:
+    if row is None:
+        check(db, "parts", segments, number)  # damage could hide the row
+        return None
+
+    start, *columns = row
+    if start is not None:
         check(db, "parts", segments, number)
-        return None if row is None else (row[0], part_record(row[1:]))
+        return start, part_record(columns)
+
     # The segments of a part say where it begins, but an empty part and an object of native layout have none.
+    # So add up the sizes of the parts, which also checks their rows.
     end = offsets.end_of(segments, number)
-    return None if end is None else (end - row[2], part_record(row[1:]))
+    if end is None:  # the list has just been deleted
+        return None
+    part = part_record(columns)
+    return end - part.size, part
 
 
 def _usage(db: sqlite3.Connection, owner: str, bucket: int) -> Usage:
     values = usage_values(owner, bucket)
-    used = usage_record(owner, bucket, db.execute(USAGE, values).fetchone())
-    if used.max_bytes is not None and db.execute(LEVEL).fetchone()[0] >= QUOTA_LEVEL:
+    row = db.execute(USAGE, values).fetchone()
+    used = usage_record(owner, bucket, row)
+    if used.max_bytes is None:  # only a quota in bytes counts overhead
+        return used
+
+    (level,) = db.execute(LEVEL).fetchone()
+    if level >= QUOTA_LEVEL:
         used.overhead = db.execute(OVERHEAD, values).fetchone()[0]
     return used

@@ -75,14 +75,16 @@ def record_failed_read(x: Exchange, fault: StorageFault) -> None:
     blob = match[0] if (match := _BLOB.search(str(fault))) else ""
     if record is None:
         upload = x.query.get("uploadId") if "part" in x.query else None
-        found = _Found(blob, bucket, key, x.query.get("versionId"), upload, None)
+        damaged = _Found(blob, bucket, key, x.query.get("versionId"), upload, None)
     else:
         blob = "" if x.services.storage.capabilities.shared else blob or record.blob or ""
-        found = _Found(blob, bucket, key, record.version or "null", None, _content(record))
+        damaged = _Found(blob, bucket, key, record.version or "null", None, _content(record))
     detail = "its data is damaged" if isinstance(fault, Damaged) else "its file is missing"
     # The remedy that a restore has recorded names its backup, which the new store does not know.
-    earlier = (one.remedy for one in x.services.problems.recorded(KIND) if one.subject == found.subject)
-    _record(x.services, found, detail, next(earlier, ""))
+    earlier = (
+        problem.remedy for problem in x.services.problems.recorded(KIND) if problem.subject == damaged.subject
+    )
+    _record(x.services, damaged, detail, next(earlier, ""))
     if isinstance(fault, DamagedInline):
         record_damaged_replica(x.services, str(fault))
 
@@ -98,13 +100,13 @@ async def record_holders(services: Services, holders: Sequence[Holder], detail: 
     kept = (holder for holder in holders if not holder.bucket.startswith(HIDDEN))
     objects = {(holder.bucket, holder.key, holder.version, holder.upload): holder for holder in kept}
     for holder in islice(objects.values(), MAX_RECORDS + 1):
-        found = _Found(holder.blob, holder.bucket, holder.key, holder.version or "null", holder.upload, "")
+        damaged = _Found(holder.blob, holder.bucket, holder.key, holder.version or "null", holder.upload, "")
         if holder.upload is None:
-            _, record = await services.metadata.object(holder.bucket, holder.key, found.version)
+            _, record = await services.metadata.object(holder.bucket, holder.key, damaged.version)
             if record is None:
                 continue
-            found = found._replace(content=_content(record))
-        _record(services, found, detail)
+            damaged = damaged._replace(content=_content(record))
+        _record(services, damaged, detail)
 
 
 def resolve_scrubbed(services: Services, endings: range, begun: int, damaged: Collection[str]) -> None:
@@ -148,32 +150,32 @@ async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> N
     repaired = []
     replaced = set()
     for problem in problems:
-        found = _Found(*json.loads(problem.state))
-        result = "damaged" if problem.subject == MORE else await _check(services, found)
+        damaged = _Found(*json.loads(problem.state))
+        result = "damaged" if problem.subject == MORE else await _check(services, damaged)
         if result != "damaged":
             repaired.append(problem.subject)
-        if result == "replaced" and found.blob:
-            replaced.add(found.blob)
+        if result == "replaced" and damaged.blob:
+            replaced.add(damaged.blob)
     holders = await services.metadata.holders(sorted(replaced)) if replaced else ()
     for subject in repaired:
         services.problems.resolve(KIND, subject)
     await record_holders(services, holders, "it shares its data with an object that was found damaged")
 
 
-async def _check(services: Services, found: _Found) -> Literal["damaged", "replaced", "whole"]:
+async def _check(services: Services, damaged: _Found) -> Literal["damaged", "replaced", "whole"]:
     """The state of an object, as far as its row shows."""
     metadata = services.metadata
-    bucket = stored_name(found.bucket)
-    if found.upload is not None:
-        _, upload = await metadata.upload(bucket, found.key, found.upload)
+    bucket = stored_name(damaged.bucket)
+    if damaged.upload is not None:
+        _, upload = await metadata.upload(bucket, damaged.key, damaged.upload)
         return "damaged" if upload is not None and upload.completed is None else "replaced"
     try:
-        _, record = await metadata.object(bucket, found.key, found.version, data=True)
+        _, record = await metadata.object(bucket, damaged.key, damaged.version, data=True)
     except Damaged:
         return "damaged"
-    if found.content is None or (record is not None and record.inline and record.blob == found.blob):
+    if damaged.content is None or (record is not None and record.inline and record.blob == damaged.blob):
         return "whole"
-    return "damaged" if record is not None and _content(record) == found.content else "replaced"
+    return "damaged" if record is not None and _content(record) == damaged.content else "replaced"
 
 
 def _content(record: ObjectRecord) -> str:
@@ -181,23 +183,23 @@ def _content(record: ObjectRecord) -> str:
     return f"{record.blob}/{record.segments}/{record.etag}"
 
 
-def _remedy(services: Services, found: _Found) -> str:
-    bucket, _, snapshot = found.bucket.partition(HIDDEN)
+def _remedy(services: Services, damaged: _Found) -> str:
+    bucket, _, snapshot = damaged.bucket.partition(HIDDEN)
     if snapshot:
         return SNAPSHOT_REMEDY.format(bucket=bucket, name=snapshot)
-    if found.upload is not None:
+    if damaged.upload is not None:
         return UPLOAD_REMEDY
     return GATEWAY_REMEDY if services.storage.capabilities.shared else REMEDY
 
 
-def _record(services: Services, found: _Found, detail: str, remedy: str = "") -> None:
+def _record(services: Services, damaged: _Found, detail: str, remedy: str = "") -> None:
     problem = Problem(
         kind=KIND,
-        subject=found.subject,
+        subject=damaged.subject,
         severity="critical",
-        text=f"{found.name} cannot be read: {detail}{f' (blob {found.blob})' if found.blob else ''}.",
-        remedy=remedy or _remedy(services, found),
+        text=f"{damaged.name} cannot be read: {detail}{f' (blob {damaged.blob})' if damaged.blob else ''}.",
+        remedy=remedy or _remedy(services, damaged),
         since=services.clock(),
-        state=json.dumps(found),
+        state=json.dumps(damaged),
     )
     services.problems.record(problem)

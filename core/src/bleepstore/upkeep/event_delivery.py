@@ -99,7 +99,7 @@ class NewSinks:
         """Register the new sinks, and remove none. Raises the errors of the metadata engine."""
         if sinks := self._sinks:
             stored, names = await services.metadata.event_backlogs(), {sink.name for sink in sinks}
-            if not names <= (known := {one.sink for one in stored}):
+            if not names <= (known := {backlog.sink for backlog in stored}):
                 await services.metadata.apply(_follow_events(services, sinks, known - names))
             self._sinks = ()
 
@@ -183,11 +183,11 @@ async def _removed_sinks(services: Services, sinks: Sequence[EventSink]) -> Coll
     """Sinks of targets that are not configured any more, and have no event older than ``keep_days``."""
     configured = {sink.name for sink in sinks}
     return {
-        one.sink
-        for one in await services.metadata.event_backlogs()
-        if one.sink.startswith(SINK_PREFIX)
-        and one.sink not in configured
-        and (one.oldest is None or one.oldest >= await _expired_before(services))
+        backlog.sink
+        for backlog in await services.metadata.event_backlogs()
+        if backlog.sink.startswith(SINK_PREFIX)
+        and backlog.sink not in configured
+        and (backlog.oldest is None or backlog.oldest >= await _expired_before(services))
     }
 
 

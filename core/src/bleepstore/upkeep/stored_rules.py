@@ -80,10 +80,11 @@ async def aged_versions(
 
     ``skipped`` gets the number of damaged keys that each page has left out.
     """
-    for one in rules.prefixes:
-        if one.startswith(prefix) or prefix.startswith(one):
-            async for found in _versions(metadata, bucket, max(one, prefix, key=len), after, skipped):
-                yield found
+    for rule_prefix in rules.prefixes:
+        if rule_prefix.startswith(prefix) or prefix.startswith(rule_prefix):
+            longer_prefix = max(rule_prefix, prefix, key=len)
+            async for version in _versions(metadata, bucket, longer_prefix, after, skipped):
+                yield version
 
 
 async def _versions(
@@ -137,10 +138,12 @@ async def uploads(
             )
         except (MetadataDamaged, TypeError, AttributeError, ValueError, LookupError):
             # A damaged value ends the listing. This slow read leaves out its upload.
-            for one in await metadata.expired_uploads(_ALL, _ALL):
-                is_listed = one.bucket == bucket.id and one.completed is None and one.key.startswith(prefix)
-                if is_listed and (one.key, one.created, one.id) > last:
-                    yield one
+            for record in await metadata.expired_uploads(_ALL, _ALL):
+                is_listed = (
+                    record.bucket == bucket.id and record.completed is None and record.key.startswith(prefix)
+                )
+                if is_listed and (record.key, record.created, record.id) > last:
+                    yield record
             return
         async for upload in in_turns(page.entries):
             assert isinstance(upload, UploadRecord)

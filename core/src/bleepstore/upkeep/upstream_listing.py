@@ -49,32 +49,32 @@ class Upstream:
 
     async def buckets(self) -> AsyncIterator[str]:
         """Yield the selected buckets in the cloud. Report missing buckets and invalid names."""
-        found = set()
+        upstream_names = set()
         async for name in self.gateway.storage.buckets():
-            found.add(name)
+            upstream_names.add(name)
             if name == "":
                 if not self.only:
                     text = "objects outside the folders of buckets are skipped"
                     self.report.add_finding("unusable", "/", "", text)
             elif is_selected(name, self.only, self.report):
                 yield name
-        await self._report_missing(found)
+        await self._report_missing(upstream_names)
 
-    async def _report_missing(self, found: Collection[str]) -> None:
+    async def _report_missing(self, upstream_names: Collection[str]) -> None:
         for name in self.only:
-            if name not in found and await self.services.metadata.bucket(name) is None:
+            if name not in upstream_names and await self.services.metadata.bucket(name) is None:
                 self.report.add_finding(
                     "missing", name, "", f"neither the store nor {self.place} has this bucket"
                 )
 
     async def objects(self, bucket: str, prefix: str) -> AsyncIterator[UpstreamObject]:
         """Yield the objects of a bucket. Report and skip those with invalid keys."""
-        async for found in self.gateway.storage.objects(bucket, prefix=prefix):
+        async for upstream in self.gateway.storage.objects(bucket, prefix=prefix):
             self.report.count_object()
-            key = found.key
+            key = upstream.key
             report = self.report
             if is_usable(bucket, key, report) and is_reachable(self.services.dialect, bucket, key, report):
-                yield found
+                yield upstream
 
     async def accept_losses(self) -> None:
         """Take folders that look as if they were not mounted for empty, and report each."""
@@ -201,7 +201,9 @@ class WatchedUpstream(Upstream):
             await self._accept_loss_of_all(fault)
         async for bucket in all_buckets(self.services, self.only):
             entries = self._entries(bucket.name)
-            losses = [one async for one in entries if isinstance(one, Skipped) and one.kind == "unmounted"]
+            losses = [
+                entry async for entry in entries if isinstance(entry, Skipped) and entry.kind == "unmounted"
+            ]
             for loss in losses:  # before the backend forgets them: then a running server deletes the rows
                 prefix = loss.path.partition("/")[2]
                 count = 0
@@ -213,6 +215,6 @@ class WatchedUpstream(Upstream):
                 await self._storage.accept_losses((bucket.name,))
 
 
-def is_same(row: ObjectRecord, found: UpstreamObject) -> bool:
+def is_same(row: ObjectRecord, upstream: UpstreamObject) -> bool:
     """Whether the cloud still has the bytes of a row."""
-    return row.token in (found.token, found.token.partition("+")[0]) and row.size == found.size
+    return row.token in (upstream.token, upstream.token.partition("+")[0]) and row.size == upstream.size

@@ -77,8 +77,8 @@ def purge_annotations(transaction: Transaction, command: PurgeAnnotations) -> No
     db = transaction.connection
     tables = ("annotation_garbage",)
     keys = KeyRange(tables, "blob", ("",), (LAST_TEXT,))
-    found = keys.keys(db, PURGED_VALUES)
-    blobs = [key for key in found if is_intact(transaction, tables, *key)]
+    candidates = keys.keys(db, PURGED_VALUES)
+    blobs = [key for key in candidates if is_intact(transaction, tables, *key)]
     if not blobs:
         check_where(db, "annotation_garbage", "TRUE", ())  # else the caller would never end
     transaction.next()

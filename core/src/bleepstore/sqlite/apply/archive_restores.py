@@ -33,8 +33,8 @@ def start_restore(transaction: Transaction, command: StartRestore) -> bool:
     bucket = command.bucket
     facts = transaction.facts(bucket)
     place = (bucket, command.key.encode(), command.seq)
-    found = key_versions.find_state(transaction, *place)
-    if found is None or found.marker:
+    version = key_versions.find_state(transaction, *place)
+    if version is None or version.marker:
         raise Refused(Reason.OBJECT_CHANGED)
     row = db.execute(f"SELECT ready, days, completed FROM restores WHERE {_OF_VERSION}", place).fetchone()
     is_running = row is not None and not row[2] and command.at < row[0]
@@ -52,7 +52,9 @@ def start_restore(transaction: Transaction, command: StartRestore) -> bool:
         (*place, command.at + (command.duration if is_new else 0), command.days, not is_new),
     )
     if is_new:
-        transaction.event("s3:ObjectRestore:Post", command, found.row.size, found.row.etag, found.row.version)
+        transaction.event(
+            "s3:ObjectRestore:Post", command, version.row.size, version.row.etag, version.row.version
+        )
     return is_new
 
 
@@ -83,11 +85,11 @@ def _settle(
     has_expired = restore.expiry <= write.at
     change = "DELETE FROM restores" if has_expired else "UPDATE restores SET completed = 1"
     db.execute(f"{change} WHERE {_OF_VERSION}", place)
-    found = key_versions.find_state(transaction, *place)
-    assert found is not None
-    row = found.row
+    version = key_versions.find_state(transaction, *place)
+    assert version is not None
+    row = version.row
     if not completed:
-        attributes = key_versions.properties(transaction, write.bucket, key, found)[0].attributes
+        attributes = key_versions.properties(transaction, write.bucket, key, version)[0].attributes
         copy = RestoredCopy(storage_class=attributes.storage_class, expiry=restore.expiry)
         transaction.event(RESTORE_COMPLETED, write, row.size, row.etag, row.version, copy.dump())
     if has_expired:

@@ -88,7 +88,11 @@ def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
         "SELECT id, owner, region FROM buckets WHERE name = ?", (bucket,)
     ).fetchone()
     if command.is_fork:
-        inherited = {one: body for one in INHERITED if (body := transaction.document(live, one)) is not None}
+        inherited = {
+            document: body
+            for document in INHERITED
+            if (body := transaction.document(live, document)) is not None
+        }
         documents = {**inherited, **command.documents, **documents}
     creation = c.CreateBucket(
         id=command.id, at=command.at, name=name, owner=owner, region=region, documents=documents

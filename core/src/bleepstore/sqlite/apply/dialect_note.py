@@ -47,10 +47,11 @@ def check_key(transaction: Transaction, command: Command) -> None:
 def _refuse_keys(transaction: Transaction, prefix: bytes) -> None:
     """Refuse with BUCKET_STATE if a key has the prefix. It costs one seek for each bucket and table."""
     for what, table, condition in _ROWS_WITH_KEYS:
-        found = transaction.connection.execute(
+        conflict = transaction.connection.execute(
             f"SELECT name, key FROM buckets CROSS JOIN {table} ON bucket_id = buckets.id "
             f"WHERE key >= ? AND key < ? {condition} ORDER BY name, key LIMIT 1",
             (prefix, prefix + b"\xff"),
         ).fetchone()
-        if found is not None:
-            raise Refused(Reason.BUCKET_STATE, f"the bucket {found[0]} has {what} {found[1].decode()!r}")
+        if conflict is not None:
+            bucket, key = conflict
+            raise Refused(Reason.BUCKET_STATE, f"the bucket {bucket} has {what} {key.decode()!r}")

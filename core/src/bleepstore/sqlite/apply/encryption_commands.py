@@ -42,11 +42,11 @@ def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
     bucket = command.bucket
     key = command.key.encode()
     transaction.facts(bucket)
-    found = key_versions.find_state(transaction, bucket, key, command.seq)
-    if found is None or found.marker:
+    version = key_versions.find_state(transaction, bucket, key, command.seq)
+    if version is None or version.marker:
         raise Refused(Reason.OBJECT_CHANGED)
-    row = found.row
-    before = key_versions.properties(transaction, bucket, key, found)[0].attributes
+    row = version.row
+    before = key_versions.properties(transaction, bucket, key, version)[0].attributes
     if before.encryption != command.replaces or sum(size for _, size in command.blobs) != row.size:
         raise Refused(Reason.OBJECT_CHANGED)
     seq = transaction.next()
@@ -77,7 +77,7 @@ def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
         more = overhead.stored_size(attributes) - overhead.stored_size(dump_attributes(before))
         transaction.usage.add(bucket, overhead=more)
     db.execute(
-        f"UPDATE {'current' if found.is_current else 'history'} "
+        f"UPDATE {'current' if version.is_current else 'history'} "
         "SET blob = ?, inline = ?, segments = ?, attributes = ? WHERE bucket_id = ? AND key = ? AND seq = ?",
         (*place, attributes, bucket, key, row.seq),
     )

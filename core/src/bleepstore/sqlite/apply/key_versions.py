@@ -154,13 +154,13 @@ def _newest_in_history(transaction: Transaction, columns: str, bucket: int, key:
 
 
 def properties(
-    transaction: Transaction, bucket: int, key: bytes, found: Found
+    transaction: Transaction, bucket: int, key: bytes, version: Found
 ) -> tuple[ObjectProperties, int]:
     """The properties of a version, and the number of its parts."""
-    table = "current" if found.is_current else "history"
+    table = "current" if version.is_current else "history"
     *columns, parts = transaction.connection.execute(
         f"SELECT {PROPERTY_COLUMNS}, parts FROM {table} WHERE bucket_id = ? AND key = ? AND seq = ?",
-        (bucket, key, found.row.seq),
+        (bucket, key, version.row.seq),
     ).fetchone()
     return load_properties(columns), parts
 
@@ -433,39 +433,39 @@ def _retire_latest(
 
 
 def delete_version(
-    transaction: Transaction, write: c.DeleteObject, version: str, found: Found | None
+    transaction: Transaction, write: c.DeleteObject, version: str, stored: Found | None
 ) -> Deleted:
-    """Delete the version ``found`` permanently. The newest remaining version becomes the latest one."""
+    """Delete the version ``stored`` permanently. The newest remaining version becomes the latest one."""
     bucket = write.bucket
     key = write.key.encode()
-    if found is None:
+    if stored is None:
         return Deleted(version=version, was_there=False)
 
     # Take the seq only after the removal: object lock may refuse it, and a refusal must change nothing.
     seq = transaction.seq + 1
-    remove(transaction, write, key, found, seq)
+    remove(transaction, write, key, stored, seq)
     transaction.next()
 
-    has_no_current_row = found.is_current or transaction.current(bucket, key) is None
+    has_no_current_row = stored.is_current or transaction.current(bucket, key) is None
     if has_no_current_row:
         _restore_newest(transaction, bucket, key)
 
-    transaction.event(f"{write.event}:Delete", write, found.row.size, found.row.etag, version)
-    return Deleted(version=version, marker=found.marker, was_there=True)
+    transaction.event(f"{write.event}:Delete", write, stored.row.size, stored.row.etag, version)
+    return Deleted(version=version, marker=stored.marker, was_there=True)
 
 
-def remove(transaction: Transaction, write: Write, key: bytes, found: Found, seq: int) -> None:
+def remove(transaction: Transaction, write: Write, key: bytes, version: Found, seq: int) -> None:
     """Delete a version or a marker, without an event. No other version becomes the latest."""
     bucket = write.bucket
-    row = found.row
-    freed_overhead = _overhead(transaction, bucket, key, found)
-    if not found.marker:
+    row = version.row
+    freed_overhead = _overhead(transaction, bucket, key, version)
+    if not version.marker:
         drop(transaction, write, key, row, seq)  # before any other change, because it may refuse
         transaction.usage.add(bucket, -1, -row.size, overhead=-freed_overhead)
     elif freed_overhead:
         transaction.usage.add(bucket, overhead=-freed_overhead)
 
-    table = "current" if found.is_current else "history"
+    table = "current" if version.is_current else "history"
     transaction.connection.execute(
         f"DELETE FROM {table} WHERE bucket_id = ? AND key = ? AND seq = ?", (bucket, key, row.seq)
     )

@@ -57,8 +57,8 @@ def commit_rename(transaction: Transaction, commit: CommitRename) -> None:
         raise Refused(Reason.RESERVATION_LOST)
     for held in (source_key, key):
         write_intents.end(db, bucket, held, commit.reservation)
-    found = key_versions.Found(source, marker=False, is_current=True)
-    properties, parts = key_versions.properties(transaction, bucket, source_key, found)
+    source_version = key_versions.Found(source, marker=False, is_current=True)
+    properties, parts = key_versions.properties(transaction, bucket, source_key, source_version)
     row = shared_row(db, source._replace(blob=None), None, transaction.next(), source.modified)
     row = row._replace(blob=commit.content.blob, token=commit.content.token)
     _put_destination(transaction, command, row, properties, parts, transaction.current(bucket, key))
@@ -89,8 +89,8 @@ def _decide(
     source = transaction.current(bucket, source_key)
     if source is None or source.seq != command.seq or command.source == command.key:
         raise Refused(Reason.SOURCE_CHANGED)
-    found = key_versions.Found(source, marker=False, is_current=True)
-    properties, parts = key_versions.properties(transaction, bucket, source_key, found)
+    source_version = key_versions.Found(source, marker=False, is_current=True)
+    properties, parts = key_versions.properties(transaction, bucket, source_key, source_version)
     if (properties.acl, properties.tags) != (command.acl, command.tags):
         raise Refused(Reason.SOURCE_CHANGED)
     if not command.annotations and annotation_rows.overhead_of(transaction, (bucket, source_key, source.seq)):

@@ -157,13 +157,17 @@ def _clipped(rows: Iterable[Any], start: int, end: int) -> list[Span]:
 
 
 def add_segments(
-    connection: sqlite3.Connection, segments: int, part: int, found: Iterable[Span], start: int | None = None
+    connection: sqlite3.Connection,
+    segments: int,
+    part: int,
+    part_spans: Iterable[Span],
+    start: int | None = None,
 ) -> None:
-    """Append the spans ``found`` to a list as ``part``. It adds no references.
+    """Append spans to a list as ``part``. It adds no references.
 
     ``start``: the position of the part in the object; ``None`` while the upload is unfinished.
     """
-    for n, span in enumerate(found):
+    for n, span in enumerate(part_spans):
         connection.execute(
             "INSERT INTO segments (list, part, n, blob, blob_size, token, inline, offset, length, start) "
             "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",

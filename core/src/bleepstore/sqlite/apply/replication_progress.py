@@ -155,17 +155,17 @@ def _failure_event(
     transaction: Transaction, command: c.RecordAttempt, place: tuple[int, bytes, int, str]
 ) -> None:
     db = transaction.connection
-    found = key_versions.find_state(transaction, *place[:3])
-    if found is None:
+    version = key_versions.find_state(transaction, *place[:3])
+    if version is None:
         return
     failure = None
-    row = found.row
+    row = version.row
     if command.reason:
         rule, queued = db.execute(
             f"SELECT rule, queued FROM replication_queue WHERE {_ENTRY}", place
         ).fetchone()
         failure = ReplicationFailure(
-            rule=rule, target=command.target, is_marker=found.marker, queued=queued, reason=command.reason
+            rule=rule, target=command.target, is_marker=version.marker, queued=queued, reason=command.reason
         )
     transaction.event(FAILURE_EVENT, command, row.size, row.etag, row.version, replication=failure)
 

@@ -65,16 +65,16 @@ class UsageCounters:
 
     def limited(self, bucket: int) -> tuple[Usage, ...]:
         """The usage of a bucket and that of its owner, each only if it has a quota."""
-        found = self._limited.get(bucket)
-        if found is None:
+        with_quota = self._limited.get(bucket)
+        if with_quota is None:
             if len(self._limited) >= MAX_BUCKETS:
                 self.forget_quotas()
             owner = self.owner(bucket)
             if owner not in self._accounts:
                 self._accounts[owner] = self._read_account(owner)
             counted = self._read(owner, bucket), self._accounts[owner]
-            found = self._limited[bucket] = tuple(used for used in counted if used.limited)
-        return found
+            with_quota = self._limited[bucket] = tuple(used for used in counted if used.limited)
+        return with_quota
 
     def counts_overhead(self, bucket: int) -> bool:
         """Whether the bucket has a quota that also counts overhead."""
@@ -158,12 +158,12 @@ class UsageCounters:
         for bucket in sorted(counted - limited):
             db.execute("DELETE FROM overhead WHERE bucket_id = ?", (bucket,))
         for bucket in sorted(limited - counted):
-            found, rows = db.execute(COUNT_OVERHEAD, {"bucket": bucket, "limit": left + 1}).fetchone()
+            counted_bytes, rows = db.execute(COUNT_OVERHEAD, {"bucket": bucket, "limit": left + 1}).fetchone()
             is_whole = rows <= left
             left = max(left - rows, 0)
             db.execute(
                 "INSERT INTO overhead SELECT owner, id, ?, ? FROM buckets WHERE id = ?",
-                (found if is_whole else 0, None if is_whole else seq, bucket),
+                (counted_bytes if is_whole else 0, None if is_whole else seq, bucket),
             )
 
     def complete_overhead(self, bucket: int, since: int, size: int) -> bool:

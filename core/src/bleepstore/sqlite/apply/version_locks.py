@@ -1,11 +1,18 @@
-"""Object lock: which versions cannot be deleted, and until when.
+"""Object lock: stores the locks of versions, and refuses with LOCKED to delete a protected version.
 
-A version that has or had a lock has a row in ``locks``, under its ``seq``, which never changes. Code that
-deletes a version calls :func:`check_removal` before it changes anything. Retentions are compared with the
-time of the command.
+A *legal hold* protects a version until the hold is removed. A *retention* protects it until a date.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html
 """
+
+# A retention can always be extended in the same mode. While it lasts, any other change and a deletion need
+# the mode GOVERNANCE and `bypass`: the client has asked to bypass it, and has the permission. Nothing
+# bypasses the mode COMPLIANCE or a legal hold. Dates are compared with `at`, the time of the command, and not
+# with a clock, so that all nodes of a cluster decide alike.
+#
+# A version that has or had a lock has a row in `locks`, under its sequence number `seq`, which never changes.
+# Code that deletes a version calls `check_removal` before it changes anything, because a refusal is not
+# rolled back.
 
 from __future__ import annotations
 
@@ -20,16 +27,17 @@ ENABLED = b"Enabled"
 
 
 def check_bucket_document(facts: Facts, name: str, body: bytes | None) -> None:
-    """Check that a document of a bucket may be set. Raises Refused BUCKET_STATE.
+    """Check that a setting of a bucket may be stored or deleted. Raises Refused BUCKET_STATE.
 
     Object lock needs versioning, and neither can be turned off again.
     """
     if name == OBJECT_LOCK and facts.versioning != ENABLED.decode():
         text = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration"
         raise Refused(Reason.BUCKET_STATE, text)
-    if facts.locked and (
-        (name == "versioning" and body != ENABLED) or (name == OBJECT_LOCK and body is None)
-    ):
+
+    ends_versioning = name == "versioning" and body != ENABLED
+    ends_object_lock = name == OBJECT_LOCK and body is None
+    if facts.locked and (ends_versioning or ends_object_lock):
         raise Refused(
             Reason.BUCKET_STATE,
             "An Object Lock configuration is present on this bucket, so the versioning state cannot be "
@@ -39,6 +47,7 @@ def check_bucket_document(facts: Facts, name: str, body: bytes | None) -> None:
 
 def find(transaction: Transaction, bucket: int, key: bytes, seq: int) -> Lock:
     """The lock of a version; an empty one if it has none."""
+    # A damaged or lost row raises DamagedRow here. Otherwise its version could count as unprotected.
     check(transaction.connection, "locks", bucket, key, seq)
     row = transaction.connection.execute(LOCK, (bucket, key, seq)).fetchone()
     return Lock() if row is None else lock_record(row)
@@ -52,12 +61,18 @@ def put(transaction: Transaction, bucket: int, key: bytes, seq: int, lock: Lock)
 
 
 def lock_new(transaction: Transaction, bucket: int, key: bytes, seq: int, lock: Lock | None, at: int) -> None:
-    """Lock a new version in a bucket with object lock, by the request or the default of the bucket."""
-    if lock is None or lock.mode is None:
-        default = load_default(transaction.document(bucket, OBJECT_LOCK) or b"")
+    """Store the requested lock of a new version. Without a retention, it gets the bucket's default."""
+    has_retention = lock is not None and lock.mode is not None
+    if not has_retention:
+        configuration = transaction.document(bucket, OBJECT_LOCK) or b""
+        default = load_default(configuration)
         if default is not None:
-            own = default.lock(at)
-            lock = own if lock is None else Lock(mode=own.mode, until=own.until, hold=lock.hold)
+            retention = default.lock(at)
+            if lock is None:
+                lock = retention
+            else:  # the requested legal hold stays
+                lock = Lock(mode=retention.mode, until=retention.until, hold=lock.hold)
+
     if lock is not None:
         put(transaction, bucket, key, seq, lock)
 
@@ -80,23 +95,26 @@ def check_unlocked(
     if lock.hold:
         raise Refused(Reason.LOCKED, "the version has a legal hold")
     if _is_retained(lock, at, bypass=bypass):
-        raise _retained(lock)
+        raise _retention_refusal(lock)
 
 
 def _is_retained(lock: Lock, at: int, *, bypass: bool) -> bool:
     in_force = lock.until is not None and lock.until > at
-    return in_force and not (bypass and lock.mode != COMPLIANCE)
+    is_bypassed = bypass and lock.mode != COMPLIANCE
+    return in_force and not is_bypassed
 
 
-def _retained(lock: Lock) -> Refused:
+def _retention_refusal(lock: Lock) -> Refused:
     return Refused(Reason.LOCKED, f"the version has a retention period in mode {lock.mode}")
 
 
 def changed(lock: Lock, command: c.LockVersion) -> Lock:
-    """The new lock of a version after a command. Raises Refused LOCKED."""
+    """The lock after a command that sets either the hold or the retention. Raises Refused LOCKED."""
     if command.hold is not None:
         return Lock(mode=lock.mode, until=lock.until, hold=command.hold)
-    longer = command.mode == lock.mode and command.until is not None and command.until >= (lock.until or 0)
-    if not longer and _is_retained(lock, command.at, bypass=command.bypass):
-        raise _retained(lock)
+
+    ends_no_earlier = command.until is not None and command.until >= (lock.until or 0)
+    only_extends = command.mode == lock.mode and ends_no_earlier
+    if not only_extends and _is_retained(lock, command.at, bypass=command.bypass):
+        raise _retention_refusal(lock)
     return Lock(mode=command.mode, until=command.until, hold=lock.hold)

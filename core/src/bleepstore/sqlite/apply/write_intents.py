@@ -1,8 +1,22 @@
-"""Intents: writes of native layout that are decided here and then published upstream.
+"""Records and ends *intents*: writes that are accepted here, and that a gateway then makes in its backend.
 
-A key has at most one intent. It lasts from Reserve until the announced command is applied, or until it is
-known that the write did not take place. Until then all other writes of the key are refused.
+A key has at most one intent. Until it ends, other writes of the key are refused with HELD.
 """
+
+# The backend (*upstream*), such as a cloud or a folder, stores each object under its own key. A write there
+# replaces the old object, and cannot be undone. So a write has three steps:
+#
+# 1. Reserve carries the *announced* command: a PUT, the completion of an upload, or a deletion. `reserve`
+#    checks its preconditions and quotas, and records the intent under a unique name, the `reservation`.
+# 2. The process `holder` changes the object upstream.
+# 3. The announced command is applied, and calls `end`. If it is known that the write did not take place,
+#    Release ends the intent instead.
+#
+# After a crash, the intent shows whether step 2 has happened: it has the `token` (the upstream ETag or
+# generation) of the old object, and the `fingerprint` of the new one. Its `seq` is the sequence number of the
+# old object, or 0 if the key had none.
+#
+# `row` is the present object of the key, or None. The checks of `row_checksums` raise DamagedRow.
 
 from __future__ import annotations
 
@@ -22,29 +36,34 @@ from bleepstore.sqlite.checksums import row_checksums
 
 
 def reserve(transaction: Transaction, command: c.Reserve) -> Reserved:
-    """Decide a write, and record its intent. Raises :class:`Refused`."""
+    """Check a write, and record its intent. Returns the object that upstream should have now."""
     db = transaction.connection
     announced = command.command
     bucket = announced.bucket
     key = announced.key.encode()
-    transaction.facts(bucket)
-    held = find(db, bucket, key)
-    if held is not None:
-        raise Refused(Reason.HELD, held)
+    transaction.facts(bucket)  # refuses with NO_SUCH_BUCKET
+
+    other_intent = find(db, bucket, key)
+    if other_intent is not None:
+        raise Refused(Reason.HELD, other_intent)
+
     row = transaction.current(bucket, key)
     growth = 0
     if isinstance(announced, c.DeleteObject):
-        row = check_deletion(announced, only_version(announced, row))
-        if row is None:
+        named_version = only_version(announced, row)
+        row = check_deletion(announced, named_version)
+        if row is None:  # there is nothing to delete, so no intent is recorded
             return Reserved(blob=None, token="", seq=0)
     else:
         if isinstance(announced, c.CompleteUpload):
             upload = upload_parts.find(db, bucket, announced.key, announced.upload)
-            if upload.completed is not None or upload.generation != announced.generation:
+            parts_have_changed = upload.generation != announced.generation
+            if upload.completed is not None or parts_have_changed:
                 raise Refused(Reason.UPLOAD_CHANGED)
-        check(announced.condition, row)
+        check(announced.condition, row)  # If-Match and If-None-Match
         growth = _check_quota(transaction, announced, row)
-    transaction.next()
+
+    transaction.next()  # only after all checks, because a refusal must change nothing
     return record(db, command, announced.key, row, growth)
 
 
@@ -55,14 +74,18 @@ def record(
     row: CurrentRow | None,
     growth: int = 0,
 ) -> Reserved:
-    """Store the intent of a key that has ``row``."""
+    """Store an intent, which reserves ``growth`` bytes of the quotas."""
     announced = command.command
     expected = Reserved(blob=None, token="", seq=0)
     if row is not None:
         expected = Reserved(blob=row.blob, token=row.token or "", seq=row.seq, size=row.size)
-        # The commit changes these rows. It would fail after the object has changed upstream.
-        for table in LIST_COLUMNS if row.segments is not None else ():
-            row_checksums.check(db, table, row.segments)
+        if row.segments is not None:
+            # The commit changes the rows of the old object's parts. Find damage now: otherwise the commit
+            # would fail after the object has changed upstream.
+            for table in LIST_COLUMNS:
+                row_checksums.check(db, table, row.segments)
+
+    upload = announced.upload if isinstance(announced, c.CompleteUpload) else None
     db.execute(
         "INSERT INTO intents (bucket_id, key, reservation, holder, fingerprint, token, seq, at, upload, "
         "command, growth) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -75,7 +98,7 @@ def record(
             expected.token,
             expected.seq,
             command.at,
-            announced.upload if isinstance(announced, c.CompleteUpload) else None,
+            upload,
             encode(announced),
             growth,
         ),
@@ -90,39 +113,48 @@ def _check_quota(
 
     Returns the bytes that the write will add; 0 if there is no quota.
     """
-    limited = transaction.usage.limited(command.bucket)
+    limited = transaction.usage.limited(command.bucket)  # the bucket and its account, if they have quotas
     if not limited:
         return 0
+
     db = transaction.connection
     if isinstance(command, c.CompleteUpload):
+        # The upload is already counted, and the object takes its place.
         upload = upload_parts.find(db, command.bucket, command.key, command.upload)
-        count, held = upload_parts.held(db, upload)
-        if transaction.usage.counts_overhead(command.bucket):
-            held += of_upload(upload.properties, count)
+        part_count, freed_bytes = upload_parts.held(db, upload)
+        if transaction.usage.counts_overhead(command.bucket):  # the quota also counts metadata
+            freed_bytes += of_upload(upload.properties, part_count)
+        size = command.size
         properties = upload_parts.finished(upload, command)
-        more, size = key_versions.growth(transaction, command, command.size, properties, row)
-        size -= held
     else:
-        more, size = key_versions.growth(transaction, command, command.content.size, command.properties, row)
-    if transaction.applied:  # a damaged intent could change the result on this node only
+        freed_bytes = 0
+        size = command.content.size
+        properties = command.properties
+    added_objects, added_bytes = key_versions.growth(transaction, command, size, properties, row)
+    added_bytes -= freed_bytes
+
+    is_cluster = transaction.applied != 0
+    if is_cluster:  # a damaged intent could change the result on this node only
         row_checksums.check_where(db, "intents", "TRUE", ())
+
+    # The other intents count as if they were committed, because no quota can refuse them any more.
     for used in limited:
-        objects, others = db.execute(
+        reserved_objects, reserved_bytes = db.execute(
             "SELECT coalesce(sum(i.seq = 0), 0), coalesce(sum(i.growth), 0) "
             "FROM intents i JOIN buckets b ON b.id = i.bucket_id WHERE b.owner = ? AND ? IN (0, b.id)",
-            (used.owner, used.bucket),
+            (used.owner, used.bucket),  # the bucket 0 stands for the whole account
         ).fetchone()
-        expected = replace(used, objects=used.objects + objects, bytes=used.bytes + others)
-        expected.check(more, size)
-    return max(size, 0)
+        expected = replace(used, objects=used.objects + reserved_objects, bytes=used.bytes + reserved_bytes)
+        expected.check(added_objects, added_bytes)
+    return max(added_bytes, 0)  # a smaller object frees nothing yet, because its write may fail
 
 
 def release(transaction: Transaction, command: c.Release) -> bool:
-    """End an intent whose write did not take place."""
-    there = _remove(transaction.connection, command.bucket, command.key.encode(), command.reservation)
-    if there:
+    """End an intent whose write did not take place. Returns whether it existed."""
+    existed = _remove(transaction.connection, command.bucket, command.key.encode(), command.reservation)
+    if existed:
         transaction.next()
-    return there
+    return existed
 
 
 def find(connection: sqlite3.Connection, bucket: int, key: bytes) -> str | None:
@@ -156,4 +188,5 @@ def check_upload(connection: sqlite3.Connection, bucket: int, key: bytes, upload
         (bucket, key, upload),
     ).fetchone()
     if row is not None:
-        raise Refused(Reason.HELD, row[0])
+        (reservation,) = row
+        raise Refused(Reason.HELD, reservation)
