@@ -183,9 +183,9 @@ def check_names(database: Path) -> None:
     tables = ("current", "history", "segments", "garbage")
     wrong = " UNION ALL ".join(f"SELECT blob FROM {table} WHERE instr(blob, '/')" for table in tables)  # noqa: S608 - constants
     with contextlib.closing(connect(database, read_only=True)) as connection:
-        found = connection.execute(f"{wrong} LIMIT 1").fetchone()
-    if found is not None:
-        raise CommandFailed(f"{database}: was tampered with: it names the file {found[0][:256]}")
+        bad_row = connection.execute(f"{wrong} LIMIT 1").fetchone()
+    if bad_row is not None:
+        raise CommandFailed(f"{database}: was tampered with: it names the file {bad_row[0][:256]}")
 
 
 def create_private(path: Path) -> None:

@@ -70,10 +70,10 @@ async def repair_inline(repair: InlineMending, saved: SavedDatabases) -> None:
 async def last_intact(blobs: Collection[str], saved: SavedDatabases) -> dict[str, str]:
     """The name of the last backup that has each of these inline blobs intact, if there is one."""
     lacking = set(blobs)
-    found = dict[str, str]()
+    intact_in = dict[str, str]()
     async with contextlib.aclosing(saved(lacking)) as backups:
         while lacking and (backup := await anext(backups, None)):
             with unless_damaged():
-                found |= {name: backup[0] for name, _ in intact_inline(backup[1], lacking)}
-            lacking -= found.keys()
-    return found
+                intact_in |= {name: backup[0] for name, _ in intact_inline(backup[1], lacking)}
+            lacking -= intact_in.keys()
+    return intact_in

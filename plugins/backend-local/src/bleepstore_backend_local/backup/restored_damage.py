@@ -36,7 +36,7 @@ class RestoredDamage(NamedTuple):
         if not (objects := {*map(describe_holder, self.holders)}):
             return
         yield f"{counted(len(objects), 'object')} of {backup} cannot be read:"
-        lines = {f"  {describe_holder(one)}: {self._place_of(one)}": None for one in self.holders}
+        lines = {f"  {describe_holder(holder)}: {self._place_of(holder)}": None for holder in self.holders}
         yield from lines
         if self.intact_in:
             yield "To take the intact ones from there, run:"

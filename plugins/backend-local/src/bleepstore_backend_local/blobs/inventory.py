@@ -1,12 +1,22 @@
-"""Lists files for ``scrub``, and moves them to ``quarantine/`` or ``trash/``.
+"""Lists the files of a disk for ``scrub``, and moves files to ``quarantine/`` or ``trash/``.
 
-A file at the correct path of a blob has the name of the blob. Other files have their path below the root as
-name. Files are never removed, and a moved file never replaces another one.
+The caller decides what is moved. No file is deleted, and a moved file never replaces another one.
 """
+
+# A *blob* is a file with object data. Its name has 32 hex digits, of which the last two are its *ending*.
+# The *root* is the store's folder on one disk:
+#
+#     blobs/ENDING/NAME    a blob
+#     tmp/NAME             a file that will become a blob
+#     quarantine/          damaged blobs
+#     trash/               files that the metadata does not name
+#
+# A file at one of the first two paths is listed as NAME. Any other file in those folders is *unknown*, and is
+# listed with its path below the root. It counts as having the ending of its folder, or else the ending 00. So
+# a caller that goes through all endings sees each unknown file once.
 
 from __future__ import annotations
 
-import itertools
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,28 +31,37 @@ HELD = ("blobs", "tmp")
 
 
 def names(root: Path, endings: range, *, sparse: bool = False) -> list[str]:
-    """Names of files in ``blobs/`` and ``tmp/`` whose last two hex digits are in ``endings``.
+    """List the files in ``blobs/`` and ``tmp/`` that have one of these endings.
 
-    Files without a valid blob name are also returned. For them, the digits are those of their folder in
-    ``blobs/``, otherwise 00. ``sparse``: folders in ``blobs/`` may be missing.
+    A missing folder in ``blobs/`` raises OSError, unless the disk is ``sparse``.
     """
-    found: list[str] = []
+    listed: list[str] = []
     for ending in endings:
         folder = root / "blobs" / f"{ending:02x}"
         if sparse and not folder.exists():
             continue
         for name in _files(folder):
-            at_home = is_name(name.encode()) and int(name[-2:], 16) == ending
-            found.append(name if at_home else f"blobs/{ending:02x}/{name}")
+            is_blob_of_folder = is_name(name.encode()) and _ending_of(name) == ending
+            if is_blob_of_folder:
+                listed.append(name)
+            else:
+                listed.append(f"blobs/{ending:02x}/{name}")
+
+    includes_files_without_ending = 0 in endings
     for name in _files(root / "tmp"):
         if is_name(name.encode()):
-            if int(name[-2:], 16) in endings:
-                found.append(name)
-        elif 0 in endings:
-            found.append(f"tmp/{name}")
-    if 0 in endings:
-        found += (f"blobs/{name}" for name in _files(root / "blobs"))
-    return found
+            if _ending_of(name) in endings:
+                listed.append(name)
+        elif includes_files_without_ending:
+            listed.append(f"tmp/{name}")
+
+    if includes_files_without_ending:
+        listed += (f"blobs/{name}" for name in _files(root / "blobs"))
+    return listed
+
+
+def _ending_of(name: str) -> int:
+    return int(name[-2:], 16)
 
 
 def _files(folder: Path) -> Iterator[str]:
@@ -57,12 +76,21 @@ def set_aside(root: Path, name: str, where: Aside, *, durable: bool) -> str | No
     source = _find(root, name)
     if source is None:
         return None
+
     folder = root / where.value
     folder.mkdir(mode=0o700, exist_ok=True)
-    places = (folder / (f"{source.name}.{n}" if n else source.name) for n in itertools.count())
-    target = next(place for place in places if not os.path.lexists(place))
+
+    # A rename would replace a file of the same name that was set aside earlier.
+    target = folder / source.name
+    suffix = 0
+    while os.path.lexists(target):
+        suffix += 1
+        target = folder / f"{source.name}.{suffix}"
+
     source.rename(target)
     if durable:
+        # The new name is synced before the removal of the old one, so that a power failure cannot lose
+        # both. The root is synced because the folder may be new.
         for changed in (folder, root, source.parent):
             sync_folder(changed)
     return f"{where.value}/{target.name}"
@@ -72,8 +100,15 @@ def _find(root: Path, name: str) -> Path | None:
     if is_name(name.encode()):
         places = [root / "blobs" / name[-2:] / name, root / "tmp" / name]
     else:
+        # A path that leaves blobs/ and tmp/, or is deeper than blobs/ENDING/FILE, counts as missing.
         parts = name.split("/")
-        if parts[0] not in HELD or len(parts) > 3 or not {"", ".", ".."}.isdisjoint(parts):
+        top_folder = parts[0]
+        has_only_plain_parts = {"", ".", ".."}.isdisjoint(parts)
+        if top_folder not in HELD or len(parts) > 3 or not has_only_plain_parts:
             return None
         places = [root.joinpath(*parts)]
-    return next((place for place in places if os.path.lexists(place)), None)
+
+    for place in places:
+        if os.path.lexists(place):
+            return place
+    return None

@@ -81,8 +81,8 @@ def identify_root(root: Path, store_id: str, *, fresh: bool, durable: bool) -> N
         raise StoreMismatch(
             f"{root}: has format {version.strip()}, but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
         )
-    made = "the metadata is new" if fresh else "the metadata is another store's"
-    raise StoreMismatch(f"{root}: belongs to store {name}, not to {store_id}: {made}")
+    reason = "the metadata is new" if fresh else "the metadata is another store's"
+    raise StoreMismatch(f"{root}: belongs to store {name}, not to {store_id}: {reason}")
 
 
 def _first_process(token: str) -> str:

@@ -79,7 +79,8 @@ def _add_earlier(secrets: dict[str, str], earlier: Mapping[str, str], name: str)
     """
     if name not in earlier:
         return
-    own, old = (base64.b64decode(one.get(name, "")) for one in (secrets, earlier))
+    own = base64.b64decode(secrets.get(name, ""))
+    old = base64.b64decode(earlier[name])
     if not own:
         secrets[name] = earlier[name]
     elif added := [line for line in old.splitlines() if line not in own.splitlines()]:

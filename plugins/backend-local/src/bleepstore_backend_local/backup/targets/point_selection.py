@@ -27,11 +27,12 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
 
     A point that cannot be read has no known time. If it may be the right one, no older one takes its place.
     """
-    at, found = requested_time(options), await survey_points(files)
-    numbers = [*found.listed]
-    if found.strays:
+    at = requested_time(options)
+    survey = await survey_points(files)
+    numbers = [*survey.listed]
+    if survey.strays:
         print_error(
-            f"warning: {files.url}: ignored {printable(max(found.strays))}, which does not belong to these "
+            f"warning: {files.url}: ignored {printable(max(survey.strays))}, which does not belong to these "
             f"backups or is damaged beyond recognition. {LISTING}"
         )
     if not numbers:

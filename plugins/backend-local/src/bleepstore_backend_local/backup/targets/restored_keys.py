@@ -52,7 +52,10 @@ class KeyFiles:
     @property
     def variables(self) -> str:
         """The beginning of a command line that finds the files."""
-        values = {f"BLEEPSTORE_{one.replace('.', '_').upper()}": str(self.paths[one]) for one in self._to_set}
+        values = {
+            f"BLEEPSTORE_{setting.replace('.', '_').upper()}": str(self.paths[setting])
+            for setting in self._to_set
+        }
         for_unix = "".join(f"{name}={shlex.quote(value)} " for name, value in values.items())
         return "".join(f"{line}; " for line in system.powershell_lines(values)) or for_unix
 

@@ -82,7 +82,7 @@ class RetryingFiles(TargetFiles):
         if isinstance(error.__cause__, AccessRefused):
             bucket, _, key = name.partition("/")
             with contextlib.suppress(StorageFault):
-                return key not in [found.key async for found in self.backend.objects(bucket, prefix=key)]
+                return key not in [file.key async for file in self.backend.objects(bucket, prefix=key)]
         return False
 
     async def _wait(self, retries: Retries, error: TargetFailed, advice: str = "") -> None:

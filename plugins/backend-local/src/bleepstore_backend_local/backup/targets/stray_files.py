@@ -1,4 +1,13 @@
-"""A stray file lies among the points, bases or marks of a target, but is not one of them."""
+"""Helps to recognize and report stray files at a *target*, the place at a URL that holds backups.
+
+A target has a folder each for *points* (numbered backups), *bases* (full copies of the database) and *marks*
+(which say that a point was removed on purpose). Any other file in these folders is *stray*, for example a
+point that was copied from another target. The files of file managers and NAS devices do not count.
+
+``points.py`` and ``upkeep/catalog.py`` decide which files are stray, with the listings, numbers and ids from
+this module. While a stray file exists, new backups are made, but no old ones are deleted. This module only
+reads. A stray file stays until the user moves it away or runs ``bleepstore backups remove``.
+"""
 
 from __future__ import annotations
 
@@ -15,43 +24,58 @@ from bleepstore_backend_local.backup.targets.files import FILE_FAULTS, OWNER, Li
 STRAYS = "strays"
 """``bleepstore backups remove`` takes this word instead of a number."""
 _NUMBER = re.compile(r"(?!0{10})[0-9]{10}|[1-9][0-9]{10,17}")
+"""A number above 0 with ten digits, or with up to 18 digits and no leading zero."""
 _SYSTEM_NAME = re.compile(r"$|[.@#]|Thumbs\.db$|desktop\.ini$")
-"""File managers and NAS devices leave such files in each folder."""
+"""File managers and NAS devices leave such files in each folder. An empty name is the folder itself."""
 
 
 class Stray(Damaged):
-    """The key opens the file, but it is from another target."""
+    """The file can be decrypted, but it is from another target."""
 
 
 async def owner_of(files: TargetFiles) -> Mapping[str, str]:
-    """The ids ``store`` and ``target``, or nothing if their file cannot be read."""
+    """The ids ``store`` and ``target`` from the target's owner file, which is read only once.
+
+    The result is empty if that file is missing or damaged.
+    """
     if files.owner is None:
         try:
-            files.owner = dict(json.loads(b"".join([piece async for piece in files.read(OWNER)])))
+            document = b"".join([piece async for piece in files.read(OWNER)])
+            files.owner = dict(json.loads(document))
         except FILE_FAULTS:
             files.owner = {}
     return files.owner
 
 
 async def files_below(files: TargetFiles, bucket: str) -> list[Listed]:
-    """The listing without the files of the system. A folder on a disk is listed with a final slash."""
-    listed = [one async for one in files.listing(bucket)]
-    if (folder := folder_of(files.url)) is not None:  # an empty folder takes the name of a file
-        paths = (path for path in folder.glob(f"{bucket}/*") if path.is_dir())
-        listed += [Listed(f"{bucket}/{path.name}/", 0, 0) for path in paths]
-    return [one for one in listed if not _SYSTEM_NAME.match(one.name, len(bucket) + 1)]
+    """List the folder ``bucket`` of a target, without the files of file managers and NAS devices.
+
+    If the target is on a disk, the folders directly in ``bucket`` are also listed, with a final slash.
+    """
+    listed = [file async for file in files.listing(bucket)]
+
+    # On a disk, even an empty folder prevents a file of the same name from being written.
+    target_folder = folder_of(files.url)
+    if target_folder is not None:
+        for path in target_folder.glob(f"{bucket}/*"):
+            if path.is_dir():
+                listed.append(Listed(f"{bucket}/{path.name}/", size=0, modified=0))
+
+    prefix = f"{bucket}/"
+    return [file for file in listed if not _SYSTEM_NAME.match(file.name, pos=len(prefix))]
 
 
 def number_in(name: str) -> int | None:
-    """The number in the name of a point or a mark, if a run would write it in this form."""
-    digits = name.partition("/")[2]
+    """The number in the name of a point or a mark, or ``None`` if the name does not have their form."""
+    _, _, digits = name.partition("/")
     return int(digits) if _NUMBER.fullmatch(digits) else None
 
 
 def stray_finding(url: str, names: Collection[str]) -> str:
-    """Sentences with a remedy, or an empty text."""
+    """The message that reports these stray files, with a remedy. It is empty if there are none."""
     if not names:
         return ""
+
     count = f" (one of {len(names):,} stray files)" if len(names) > 1 else ""
     return (
         f"{printable(min(names))}{count} does not belong to these backups, or is damaged beyond recognition. "

@@ -1,6 +1,15 @@
-"""Decides whether the place that a URL names has backups, or may get the first one.
+"""Decides whether the place that a URL names is a *target*, which holds backups, or may become one.
 
-A copy of a target may lack the marker of the backend. So its files decide whether a place has backups.
+A storage backend records who uses a place in its *marker*, the file ``.bleepstore/store``. A place is a
+target if its marker says "backups". A copy of a target may lack the marker, so a place also counts if it has
+the file ``owner/store`` or a numbered backup in ``points/``.
+
+- A target can always be read. Writing is refused if its marker is damaged or names a store. A command that
+  writes creates the marker if it is missing.
+- Any other place is refused, unless the command may begin a new target. The place must then have no marker,
+  and nothing but system files and the folders of a target. A missing folder is created if its parent exists.
+
+No existing data is deleted, and a command that only reads writes nothing. Each refusal raises TargetFailed.
 """
 
 from __future__ import annotations
@@ -15,10 +24,17 @@ from bleepstore.storage.disk_files import is_present, sync_folder
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.storage.native import RESERVED
 
-from bleepstore_backend_local.backup.targets.files import BASES, BLOBS, POINTS, TargetFailed, TargetFiles
+from bleepstore_backend_local.backup.targets.files import (
+    BASES,
+    BLOBS,
+    OWNER,
+    POINTS,
+    TargetFailed,
+    TargetFiles,
+)
 
 STORE_ID = "backups"
-"""All targets have it in the marker of their backend. So a gateway refuses the place, and the reverse."""
+"""The id in each target's marker. So a gateway refuses a target, and a backup refuses a gateway's place."""
 UNDELETE = (
     "If files were deleted at the target, versioning, soft delete or a snapshot there may have kept them: "
     'see "Deleted backups" in the manual'
@@ -29,57 +45,82 @@ _SYSTEM_NAMES = (".", "@", "#", "$", "lost+found", "System Volume Information")
 
 
 async def start_target(files: TargetFiles, *, writes: bool, may_be_new: bool) -> None:
-    """Start the backend. Raises TargetFailed."""
+    """Check the place, and connect its backend. Raises TargetFailed.
+
+    A new target is begun only with both ``writes`` and ``may_be_new``.
+    """
     url = files.url
-    folder = folder_of(files.url)
+    folder = folder_of(url)  # None unless it is a file:// URL
     try:
         with files.failures():
             exists = folder is None or is_present(folder)
             if exists and folder is not None and not folder.is_dir():
                 raise TargetFailed(f"{url}: is not a folder")
-            owner = await _owner_in_marker(files) if exists else None
-            if owner != STORE_ID and not (exists and await _has_backups(files)):
-                _check_other_use(url, folder, owner)
+
+            marker_id = None
+            is_target = False
+            if exists:
+                marker_id = await _id_in_marker(files)
+                is_target = marker_id == STORE_ID or await _has_backups(files)
+
+            if not is_target:
+                if marker_id is not None:
+                    raise _used_by_store(url, folder, marker_id)
                 if not (writes and may_be_new):
                     raise _no_backups(url, exists=exists, writes=writes)
-                if folder is None:
-                    _check_empty(url, [name async for name in files.backend.buckets()])
-                else:
-                    _prepare_folder(url, folder)
-            if writes and owner not in (None, STORE_ID):
-                raise TargetFailed(
-                    f"{url}: has backups, but {RESERVED}/store there is damaged or names another store. "
-                    "If no server keeps its objects there, delete that file"
-                )
+                await _prepare_new_target(files, folder)
+
+            # This comes last, because it writes the marker. A refused place would then count as a target.
             if writes:
-                await files.backend.start(STORE_ID, fresh=True)
+                await _start_writing(files, marker_id)
     except OSError as error:
         raise TargetFailed(f"{url}: {error.strerror}") from error
 
 
-async def _owner_in_marker(files: TargetFiles) -> str | None:
+async def _id_in_marker(files: TargetFiles) -> str | None:
+    """Connect the backend for reading. Returns the id in the marker, or ``None`` if there is no marker."""
     try:
         return await files.backend.read_owner()
-    except StoreMismatch:
+    except StoreMismatch:  # the marker is damaged, or another program has written it
         return "unknown"
 
 
 async def _has_backups(files: TargetFiles) -> bool:
-    if await files.size("owner/store") is not None:
+    if await files.size(OWNER) is not None:
         return True
-    return any([one.name.removeprefix(f"{POINTS}/").isdecimal() async for one in files.listing(POINTS)])
+    names = [file.name.removeprefix(f"{POINTS}/") async for file in files.listing(POINTS)]
+    return any(name.isdecimal() for name in names)
 
 
-def _check_other_use(url: str, folder: Path | None, owner: str | None) -> None:
-    if owner is not None:
+async def _prepare_new_target(files: TargetFiles, folder: Path | None) -> None:
+    if folder is None:
+        top_level_names = [name async for name in files.backend.buckets()]
+        _check_empty(files.url, top_level_names)
+    else:
+        _prepare_folder(files.url, folder)
+
+
+async def _start_writing(files: TargetFiles, marker_id: str | None) -> None:
+    if marker_id not in (None, STORE_ID):
         raise TargetFailed(
-            f"{url}: holds no backups, but the objects of a store ({owner}): use another "
-            f"{'prefix' if folder is None else 'folder'}"
+            f"{files.url}: has backups, but {RESERVED}/store there is damaged or names another store. "
+            "If no server keeps its objects there, delete that file"
         )
+    await files.backend.start(STORE_ID, fresh=True)
+
+
+def _used_by_store(url: str, folder: Path | None, store_id: str) -> TargetFailed:
+    kind = "prefix" if folder is None else "folder"
+    return TargetFailed(
+        f"{url}: holds no backups, but the objects of a store ({store_id}): use another {kind}"
+    )
 
 
 def refuse_plain_backup(url: str) -> None:
-    """Refuse a ``file://`` URL that names a backup in a plain folder. Raises TargetFailed."""
+    """Refuse a ``file://`` URL that names a backup in a plain folder. Raises TargetFailed.
+
+    Such a backup was made to a path instead of a URL, and has a different format.
+    """
     if is_backup(folder_of(url)):
         raise TargetFailed(
             f"{url}: is a backup in a plain folder: name it without file:// in a command, or use another "
@@ -89,7 +130,9 @@ def refuse_plain_backup(url: str) -> None:
 
 def _no_backups(url: str, *, exists: bool, writes: bool) -> TargetFailed:
     state = "holds no backups" if exists else "holds no backups, because the folder does not exist"
-    text = f"{url}: {state}. Check the URL{', and mount its disk' if folder_of(url) else ''}"
+    text = f"{url}: {state}. Check the URL"
+    if folder_of(url):
+        text += ", and mount its disk"
     if exists:
         text += f". {UNDELETE}"
     if writes:
@@ -99,14 +142,16 @@ def _no_backups(url: str, *, exists: bool, writes: bool) -> TargetFailed:
 
 def _check_empty(url: str, names: Iterable[str]) -> None:
     """Refuse a place that holds other files. An empty name stands for objects that are in no folder."""
-    if others := sorted(
-        name for name in names if name not in _OWN_NAMES and not name.startswith(_SYSTEM_NAMES)
-    ):
-        example = f", such as {others[-1]!r}" if others[-1] else ""
-        raise TargetFailed(
-            f"{url}: holds other files{example}. Backups need a place of their own, such as "
-            f"{url.rstrip('/')}/backups"
-        )
+    other_names = [name for name in names if name not in _OWN_NAMES and not name.startswith(_SYSTEM_NAMES)]
+    if not other_names:
+        return
+
+    last_name = max(other_names)
+    example = f", such as {last_name!r}" if last_name else ""
+    raise TargetFailed(
+        f"{url}: holds other files{example}. Backups need a place of their own, such as "
+        f"{url.rstrip('/')}/backups"
+    )
 
 
 def _prepare_folder(url: str, folder: Path) -> None:

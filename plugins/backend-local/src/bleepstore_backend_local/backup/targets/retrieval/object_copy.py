@@ -62,18 +62,18 @@ def _checksum(row: ObjectRecord) -> Checksum | None:
     return checksum if checksum is not None and checksum.type == FULL_OBJECT else None
 
 
-def has_same_data(one: ObjectRecord, other: ObjectRecord) -> bool:
+def has_same_data(version: ObjectRecord, other: ObjectRecord) -> bool:
     """Whether two versions have the same bytes, judged by size and by ETag or checksum.
 
     With SSE-KMS, the ETag of the same bytes depends on the key.
     """
-    is_checksum_equal = _checksum(one) is not None and _checksum(one) == _checksum(other)
-    return one.size == other.size and (one.etag == other.etag or is_checksum_equal)
+    is_checksum_equal = _checksum(version) is not None and _checksum(version) == _checksum(other)
+    return version.size == other.size and (version.etag == other.etag or is_checksum_equal)
 
 
-def is_same(one: ObjectRecord, other: ObjectRecord) -> bool:
-    facts = [(row.tags, row.attributes.headers, row.attributes.metadata) for row in (one, other)]
-    return has_same_data(one, other) and facts[0] == facts[1]
+def is_same(version: ObjectRecord, other: ObjectRecord) -> bool:
+    facts = [(row.tags, row.attributes.headers, row.attributes.metadata) for row in (version, other)]
+    return has_same_data(version, other) and facts[0] == facts[1]
 
 
 async def is_intact(store: Services, row: ObjectRecord, report: RetrievalReport) -> bool:

@@ -1,4 +1,19 @@
-"""``bleepstore backups check``: proves that one backup can be restored. It changes nothing at the target."""
+"""``bleepstore backups check``: proves that one backup can be restored.
+
+A backup is called a *point*, and is kept at a *target*. The *record* is what a store remembers about a
+target, in its data directory. The command has three steps:
+
+1. Look for faults of the target as a whole: *lost* points, which the record knows but the target lacks, and
+   *stray* files, which lie among the backups but do not belong to them.
+2. Read everything that a restore of the point would read (``point_check.py``). It is the newest point, unless
+   ``--number`` or ``--at`` chooses one.
+3. If the record is here and belongs to this user, leave the result in the data directory. ``status`` then
+   shows it, and the next backup sends the bad files again.
+
+The exit code is 1 if the point has a fault. The faults of step 1 are always printed, but they change the exit
+code only without ``--number`` and ``--at``. The command fails without a result if the key is wrong, or if the
+point does not exist or is deleted during the check. It changes nothing at the target.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +23,8 @@ import sqlite3
 import tempfile
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from bleepstore.backups.recorded_runs import record_check
 from bleepstore.sqlite.directory_locks import is_own
@@ -41,6 +56,14 @@ from bleepstore_backend_local.backup.targets.upkeep.target_arguments import (
 )
 
 
+class _PointResult(NamedTuple):
+    number: int
+    summary: str
+    """Says whether the point can be restored."""
+    findings: Findings
+    """It is true if the point has a fault."""
+
+
 def configure(parser: ArgumentParser) -> None:
     add_target_arguments(parser)
     add_point_options(parser)
@@ -50,46 +73,58 @@ def run(options: Namespace) -> int:
     """Check, print, and return the exit code. Raises CommandFailed."""
     url = url_of(options)
     with failures(Path(tempfile.gettempdir())), private_folder() as folder:
-        (number, summary, findings), of_target = asyncio.run(_check(options, url, folder))
+        result, target_faults = asyncio.run(_check(options, url, folder))
+
+    findings = result.findings
     is_newest = options.number is None and options.at is None
-    is_faulty = bool(findings or (of_target and is_newest))
-    print_outcome(
-        {
-            "url": url,
-            "number": number,
-            "intact": not is_faulty,
-            "findings": " ".join(of_target) or None,
-            "bad_files": [{"file": name, "fault": fault} for name, fault in findings.files.items()],
-            "damaged_objects": [
-                {"bucket": one.bucket, "key": one.key, "version": one.version, "upload": one.upload}
-                for one, _ in findings.objects
-            ],
-        },
-        *findings.lines(),
-        f"{url}: {summary}",
-        *findings.notes,
-        *([f"{UNDELETE}."] if any("missing" in fault for fault in findings.files.values()) else ()),
-        *of_target,
-        *_note_at_store(options, url, number, findings, of_target, is_newest=is_newest),
-        as_json=options.json,
-    )
+    is_faulty = bool(findings) or (is_newest and bool(target_faults))
+    document = {
+        "url": url,
+        "number": result.number,
+        "intact": not is_faulty,
+        "findings": " ".join(target_faults) or None,
+        "bad_files": [{"file": name, "fault": fault} for name, fault in findings.files.items()],
+        "damaged_objects": [
+            {"bucket": holder.bucket, "key": holder.key, "version": holder.version, "upload": holder.upload}
+            for holder, _ in findings.objects
+        ],
+    }
+
+    lines = [*findings.lines(), f"{url}: {result.summary}", *findings.notes]
+    if any("missing" in fault for fault in findings.files.values()):
+        lines.append(f"{UNDELETE}.")
+    lines += target_faults
+
+    advice = _record_result(options, url, result, target_faults, is_newest=is_newest)
+    print_outcome(document, *lines, *advice, as_json=options.json)
     return FOUND if is_faulty else DONE
 
 
-async def _check(options: Namespace, url: str, folder: Path) -> tuple[tuple[int, str, Findings], list[str]]:
-    """Returns the result for the point, and sentences about the faults of the target as a whole."""
-    facts = _facts(options, url)  # first, because a run may add a point
+async def _check(options: Namespace, url: str, folder: Path) -> tuple[_PointResult, list[str]]:
+    """Return the result for the point, and messages about the faults of the target as a whole."""
+    # The record is read before the listing. Otherwise a point that is written in between would seem lost.
+    facts = _read_record(options, url)
     async with opened_target(options, url) as files:
         listing = await Listing.of(files)
-        of_target = [_loss(url, await lost_points(files, facts, listing)), stray_finding(url, listing.strays)]
-        result = await _unreadable(files, options) or await _check_point(files, options, folder)
-    return result, [options.complete(text) for text in of_target if text]
+        lost_numbers = await lost_points(files, facts, listing)
+        messages = [_loss_finding(url, lost_numbers), stray_finding(url, listing.strays)]
+
+        result = await _result_if_unreadable(files, options)
+        if result is None:
+            result = await _check_point(files, options, folder)
+
+    # complete() fills in the commands in a message, so that they run as printed.
+    return result, [options.complete(message) for message in messages if message]
 
 
-def _facts(options: Namespace, url: str) -> Facts:
+def _read_record(options: Namespace, url: str) -> Facts:
+    """The facts in the record. They are empty if it is missing or unreadable."""
     directory = directory_of(options)
+    if directory is None:
+        return Facts({})
+
     try:
-        return Facts({}) if directory is None else recorded_facts(folder_for(directory, url))
+        return recorded_facts(folder_for(directory, url))
     except (OSError, sqlite3.Error) as error:
         print_error(
             f"warning: {directory}: its record cannot be read, so lost backups are not noticed: {error}"
@@ -97,9 +132,11 @@ def _facts(options: Namespace, url: str) -> Facts:
         return Facts({})
 
 
-def _loss(url: str, numbers: list[int]) -> str:
+def _loss_finding(url: str, numbers: list[int]) -> str:
+    """The message that reports these lost points, with a remedy. It is empty if there are none."""
     if not numbers:
         return ""
+
     ranges = ", ".join(as_ranges(numbers))
     return (
         f"The target lacks {counted(len(numbers), 'backup')} of this store ({ranges}): "
@@ -108,61 +145,98 @@ def _loss(url: str, numbers: list[int]) -> str:
     )
 
 
-async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> tuple[int, str, Findings]:
+async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> _PointResult:
     point = await chosen_point(files, options)
     check = PointCheck(files, point, folder)
     async with Line(as_json=options.json).ticking(check.progress):
         findings = await check.run(options.settings)
+
+    # The check takes no lock, so the point can expire while it is read. Its missing files are not damage.
     if findings and await files.size(point.file) is None:
         raise CommandFailed(
             f"{files.url}: backup {point.number} was deleted during its check: check another one"
         )
+
     name = f"{describe_point(point)} ({Contents(point.objects, point.object_bytes)})"
     if findings.is_fatal:
-        return point.number, f"{name}, cannot be restored.", findings
-    if findings:
-        return point.number, f"{name}, can be restored only in part.", findings
-    return point.number, f"{name}, can be restored. Read its database and {check.amount_read}.", findings
+        summary = f"{name}, cannot be restored."
+    elif findings:
+        summary = f"{name}, can be restored only in part."
+    else:
+        summary = f"{name}, can be restored. Read its database and {check.amount_read}."
+    return _PointResult(point.number, summary, findings)
 
 
-async def _unreadable(files: TargetFiles, options: Namespace) -> tuple[int, str, Findings] | None:
+async def _result_if_unreadable(files: TargetFiles, options: Namespace) -> _PointResult | None:
     """The result for a chosen point whose description cannot be read, or else ``None``.
 
-    A check reports an unreadable point as a finding, while a restore fails with an error.
+    A check reports such a point as a finding. ``chosen_point`` would fail instead, as it does for a restore.
     """
     listed = await listed_points(files)
-    number = max(listed, default=0) if options.number is None else options.number
-    if (
-        options.at is not None
-        or number not in listed
-        or (catalog := await Catalog.of(files, [number])).points
-    ):
+    if options.at is not None:  # an unreadable point has no known time
         return None
+
+    number = options.number
+    if number is None:
+        number = max(listed, default=0)
+    if number not in listed:
+        return None
+
+    catalog = await Catalog.of(files, [number])
+    if catalog.points:
+        return None
+
+    # A wrong key also makes the point unreadable, and must not be reported as damage.
     await check_key(files, await Catalog.of(files, listed))
     findings = Findings(files={point_file(number): str(catalog.unreadable[number])}, is_fatal=True)
-    return number, f"backup {number} cannot be restored.", findings
+    return _PointResult(number, f"backup {number} cannot be restored.", findings)
 
 
-def _note_at_store(
-    options: Namespace, url: str, number: int, findings: Findings, of_target: list[str], *, is_newest: bool
-) -> Iterator[str]:
-    """Hand the result to ``status`` and to the next run, if the store that makes these backups is here."""
+def _record_result(
+    options: Namespace, url: str, result: _PointResult, target_faults: list[str], *, is_newest: bool
+) -> list[str]:
+    """Leave the result for ``status`` and the next backup, if the record is here. Returns lines to print."""
+    findings = result.findings
     directory = directory_of(options)
     try:
-        if directory is None or not is_present(folder := folder_for(directory, url)) or not is_own(folder):
+        record_folder = _own_record_folder(directory, url)
+        if directory is None or record_folder is None:
             if findings.files:
-                yield "To have bad files sent again, run this check as the user of the server, with its DIR."
-            return
-        confirms = is_newest and not findings
-        report_files(folder, [INTACT] if confirms else findings.files)
-        command = f"`bleepstore backups check {shlex.quote(url)} --number {number}`"
-        text = f"Backup {number} has {counted(len([*findings.lines()]), 'fault')}, which {command} lists."
-        text = " ".join([options.complete(text)] * bool(findings) + of_target)
+                return [
+                    "To have bad files sent again, run this check as the user of the server, with its DIR."
+                ]
+            return []
+
+        # An intact newest point also ends the warning that files had to be sent again.
+        is_newest_intact = is_newest and not findings
+        reported_names = [INTACT] if is_newest_intact else findings.files
+        report_files(record_folder, reported_names)
+
+        text = _status_text(options, url, result, target_faults)
         now = time.time_ns() // 1_000_000
-        summary = f"read all files of backup {number}"
-        record_check(directory, url, now, text, summary=summary, ends_resent=confirms)
+        summary = f"read all files of backup {result.number}"
+        record_check(directory, url, now, text, summary=summary, ends_resent=is_newest_intact)
     except OSError as error:
-        yield f"{error.filename or directory}: {error.strerror}, so this check is not recorded."
-    else:
-        if findings.files:
-            yield "The next backup sends the bad files again, as far as the store still has their data."
+        return [f"{error.filename or directory}: {error.strerror}, so this check is not recorded."]
+
+    if findings.files:
+        return ["The next backup sends the bad files again, as far as the store still has their data."]
+    return []
+
+
+def _own_record_folder(directory: Path | None, url: str) -> Path | None:
+    """The folder of the record, or ``None`` if it is missing or belongs to another user."""
+    if directory is None:
+        return None
+    folder = folder_for(directory, url)
+    return folder if is_present(folder) and is_own(folder) else None
+
+
+def _status_text(options: Namespace, url: str, result: _PointResult, target_faults: list[str]) -> str:
+    """Describe all faults for ``status``. The text is empty if there are none."""
+    command = f"`bleepstore backups check {shlex.quote(url)} --number {result.number}`"
+    faults = counted(len(list(result.findings.lines())), "fault")
+    point_message = options.complete(f"Backup {result.number} has {faults}, which {command} lists.")
+    if result.findings:
+        return " ".join([point_message, *target_faults])
+    return " ".join(target_faults)

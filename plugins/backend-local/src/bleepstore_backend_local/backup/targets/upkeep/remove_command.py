@@ -1,4 +1,19 @@
-"""``bleepstore backups remove``: deletes points. The next pruning deletes the files that only they need."""
+"""``bleepstore backups remove``: deletes the backups and stray files that the user names.
+
+A backup is a numbered file, called a *point*, at a *target*. The arguments can name three things:
+
+- A point, even the newest or only one. Its file is deleted. A *mark* is then written, so that no check
+  reports the point as missing and no later point gets its number.
+- A *lost* point, which has neither a file nor a mark. It gets its mark, but only if a later point exists.
+- A *stray* file, which lies among the backups but does not belong to them. It is deleted without a mark. The
+  word ``strays`` names all of them, including stray folders with their content.
+
+Object data and full copies of the database stay. After a new backup, the pruning deletes those that no point
+needs.
+
+Nothing is deleted if the key is wrong, or if any argument names nothing. Without ``--yes``, the user must
+confirm, and the command refuses if the chosen files have changed while it waited for the answer.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +23,7 @@ import shutil
 from argparse import ArgumentParser, Namespace
 from collections.abc import Collection, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import DONE, CommandFailed, confirm, counted, print_outcome
@@ -29,6 +45,18 @@ from bleepstore_backend_local.backup.targets.upkeep.target_arguments import (
 _NUMBERS = re.compile(rf"[0-9]{{1,18}}(?:-[0-9]{{1,18}})?|{STRAYS}")
 MAX_LOST = 10_000
 """Maximum length of a range of lost points."""
+_MAX_SHOWN_STRAYS = 10
+
+
+class _Selection(NamedTuple):
+    """The points and files that the arguments name."""
+
+    numbers: list[int]
+    """The numbers of all chosen points, in ascending order."""
+    lost_numbers: list[int]
+    """The chosen numbers that have no point at the target."""
+    strays: list[str]
+    """The sorted names of the chosen stray files."""
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -40,13 +68,18 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def _arrange(options: Namespace) -> None:
-    words, options.numbers = [*filter(None, (options.directory, options.url)), *options.numbers], []
+    """Sort the arguments into ``[DIR] [URL] NUMBER...``. argparse may have taken a number for DIR or URL."""
+    words = [word for word in (options.directory, options.url) if word]
+    words += options.numbers
+
+    options.numbers = []
     while words and _NUMBERS.fullmatch(words[-1]):
         options.numbers.insert(0, words.pop())
     if not options.numbers:
         raise CommandFailed(
             "the last argument must be the number of a backup, which `bleepstore backups` shows"
         )
+
     arrange(options, words)
 
 
@@ -54,92 +87,145 @@ def run(options: Namespace) -> int:
     """Remove, print, and return the exit code. Raises CommandFailed."""
     url = url_of(options)
     with failures(folder_of(url) or Path()):
-        numbers, unlisted, strays = asyncio.run(_remove(options, url))
-    removed = sorted({*numbers} - {*unlisted})
+        numbers, lost_numbers, strays = asyncio.run(_remove(options, url))
+
+    removed = sorted(set(numbers) - set(lost_numbers))
     lines = [
-        f"{url}: backup {number} was already gone, and is not reported as missing." for number in unlisted
+        f"{url}: backup {number} was already gone, and is not reported as missing." for number in lost_numbers
     ]
     if removed:
-        names = f"{'backups' if removed[1:] else 'backup'} {', '.join(as_ranges(removed))}"
+        noun = "backups" if len(removed) > 1 else "backup"
+        names = f"{noun} {', '.join(as_ranges(removed))}"
         lines.append(
             f"{url}: removed {names}. Files that no other backup needs are deleted after a new backup."
         )
     lines += [f"{url}: deleted the stray file {printable(name)}." for name in strays]
+
     print_outcome({"url": url, "removed": removed, "stray_files": strays}, *lines, as_json=options.json)
     return DONE
 
 
-async def _remove(options: Namespace, url: str) -> tuple[list[int], list[int], list[str]]:
-    """Delete the chosen points and stray files.
-
-    Returns all chosen numbers, those that had no file, and the names of the chosen stray files.
-    """
+async def _remove(options: Namespace, url: str) -> _Selection:
+    """Delete the chosen points and stray files, and return them."""
     async with opened_target(options, url, writes=True) as files:
         listing = await Listing.of(files)
-        listed, catalog = listing.points, await Catalog.of(files, listing.points)
+        catalog = await Catalog.of(files, listing.points)
+        # With a wrong key, intact files would seem damaged or stray.
         await check_key(files, catalog)
-        words, strays = _without_strays(url, options.numbers, listing.strays)
-        numbers = await _chosen(files, words, listed)
+        selection = await _select(files, options.numbers, listing)
+
         if not options.yes:
-            parts = [_described(numbers, listed, catalog)] if numbers else []
-            names = ", ".join(map(printable, strays[:10])) + ", ..." * (len(strays) > 10)
-            what = " and ".join(parts + [f"{counted(len(strays), 'stray file')} ({names})"] * bool(strays))
+            what = _describe_selection(selection, listing.points, catalog)
             if not confirm(f"Remove {what} from {url}?", f"add --yes to remove {what} from {url}"):
                 raise CommandFailed("nothing was removed")
-            if {*strays} - {*(await Listing.of(files)).strays} or (
-                await Catalog.of(files, listed.keys() & numbers)
-            ).points != [point for point in catalog.points if point.number in numbers]:
+            # The command holds no lock, and the answer can take a long time.
+            if await _has_changed(files, selection, listing, catalog):
                 raise CommandFailed(f"{url}: its backups have changed, so nothing was removed: try again")
-        for name in reversed(strays):  # a folder comes after its files
+
+        # In reverse order, a folder is deleted after its files.
+        for name in reversed(selection.strays):
             await _delete_stray(files, name)
-        for number in numbers:
-            await files.delete(point_file(number))  # first, because the target may be full
+
+        for number in selection.numbers:
+            # The point is deleted first, because a full target has no space for the mark.
+            await files.delete(point_file(number))
             await mark_removed(files, number)
-    return numbers, [number for number in numbers if number not in listed], strays
+    return selection
 
 
-def _without_strays(url: str, words: Sequence[str], strays: Collection[str]) -> tuple[list[str], list[str]]:
-    """The words that name points, and the stray files that the others name. These get no mark."""
-    if STRAYS in words and not strays:
-        raise CommandFailed(f"{url}: has no stray files")
-    named = {word: name for word in words if word.isdecimal() and (name := point_file(int(word))) in strays}
-    others = [word for word in words if word != STRAYS and word not in named]
-    return others, sorted(strays if STRAYS in words else {*named.values()})
+async def _select(files: TargetFiles, words: Sequence[str], listing: Listing) -> _Selection:
+    """Find the points and stray files that the arguments name. Raises CommandFailed."""
+    if STRAYS in words and not listing.strays:
+        raise CommandFailed(f"{files.url}: has no stray files")
+
+    numbers = set[int]()
+    strays = set[str]()
+    for word in words:
+        if word == STRAYS:
+            strays.update(listing.strays)
+        elif word.isdecimal() and point_file(int(word)) in listing.strays:
+            strays.add(point_file(int(word)))
+        else:
+            numbers.update(await _points_named_by(files, word, listing.points))
+
+    lost_numbers = numbers.difference(listing.points)
+    return _Selection(sorted(numbers), sorted(lost_numbers), sorted(strays))
+
+
+async def _points_named_by(files: TargetFiles, word: str, listed: Collection[int]) -> list[int]:
+    """The numbers of the points that a number or a range names. Raises CommandFailed if there are none.
+
+    It names lost points only if it includes no listed point.
+    """
+    first, _, last = word.partition("-")
+    span = range(int(first), int(last or first) + 1)
+    existing_numbers = [number for number in listed if number in span]
+    if existing_numbers:
+        return existing_numbers
+
+    has_later_point = span.stop <= max(listed, default=0)
+    may_be_lost = span.start > 0 and has_later_point and len(span) <= MAX_LOST
+    if may_be_lost:
+        lost_numbers = [number for number in span if not await is_removed(files, number)]
+        if lost_numbers:
+            return lost_numbers
+
+    raise CommandFailed(f"{files.url}: has no backup {word}: `bleepstore backups` lists them")
+
+
+async def _has_changed(files: TargetFiles, selection: _Selection, listing: Listing, catalog: Catalog) -> bool:
+    """Whether a chosen file is no longer stray, or the chosen points differ from those in ``catalog``."""
+    new_listing = await Listing.of(files)
+    if any(name not in new_listing.strays for name in selection.strays):
+        return True
+
+    new_catalog = await Catalog.of(files, listing.points.keys() & selection.numbers)
+    confirmed_points = [point for point in catalog.points if point.number in selection.numbers]
+    return new_catalog.points != confirmed_points
 
 
 async def _delete_stray(files: TargetFiles, name: str) -> None:
-    if (folder := folder_of(files.url)) is None or not name.endswith("/"):
+    target_folder = folder_of(files.url)
+    if target_folder is None or not name.endswith("/"):
         await files.delete(name)
-    elif (path := folder / name).is_symlink():
+        return
+
+    # On a disk, a name with a final slash is a folder, or a link to a folder.
+    path = target_folder / name
+    if path.is_symlink():
         path.unlink()
     elif path.exists():
         shutil.rmtree(path)
 
 
-async def _chosen(files: TargetFiles, words: Sequence[str], listed: Collection[int]) -> list[int]:
-    """The numbers of the points that the arguments name.
-
-    A number or a range without any listed point names lost points. Raises CommandFailed.
-    """
-    numbers = set[int]()
-    for word in words:
-        first, _, last = word.partition("-")
-        span = range(int(first), int(last or first) + 1)
-        named = [number for number in listed if number in span]
-        if not named and span.start and span.stop <= max(listed, default=0) and len(span) <= MAX_LOST:
-            named = [number for number in span if not await is_removed(files, number)]
-        if not named:
-            raise CommandFailed(f"{files.url}: has no backup {word}: `bleepstore backups` lists them")
-        numbers.update(named)
-    return sorted(numbers)
+def _describe_selection(selection: _Selection, listed: Collection[int], catalog: Catalog) -> str:
+    parts = []
+    if selection.numbers:
+        parts.append(_describe_points(selection.numbers, listed, catalog))
+    if selection.strays:
+        parts.append(_describe_strays(selection.strays))
+    return " and ".join(parts)
 
 
-def _described(numbers: Sequence[int], listed: Collection[int], catalog: Catalog) -> str:
-    points = [point for point in catalog.points if point.number in numbers]
-    if numbers[1:]:
+def _describe_points(numbers: Sequence[int], listed: Collection[int], catalog: Catalog) -> str:
+    readable = [point for point in catalog.points if point.number in numbers]
+    if len(numbers) > 1:
         text = f"{counted(len(numbers), 'backup')} ({', '.join(as_ranges(numbers))})"
-    elif points:
-        text = f"{describe_point(points[0])} ({Contents(points[0].objects, points[0].object_bytes)})"
+    elif readable:
+        point = readable[0]
+        text = f"{describe_point(point)} ({Contents(point.objects, point.object_bytes)})"
     else:
-        text = f"the {'unreadable' if numbers[0] in listed else 'missing'} backup {numbers[0]}"
-    return f"{text}, leaving none," if points and len(points) == len(catalog.points) else text
+        number = numbers[0]
+        state = "unreadable" if number in listed else "missing"
+        text = f"the {state} backup {number}"
+
+    if readable and len(readable) == len(catalog.points):
+        text += ", leaving none,"
+    return text
+
+
+def _describe_strays(strays: Sequence[str]) -> str:
+    names = ", ".join(printable(name) for name in strays[:_MAX_SHOWN_STRAYS])
+    if len(strays) > _MAX_SHOWN_STRAYS:
+        names += ", ..."
+    return f"{counted(len(strays), 'stray file')} ({names})"
