@@ -104,7 +104,7 @@ def _checksum(headers: Mapping[str, str], trailers: frozenset[str]) -> tuple[str
     # SDKs repeat the algorithm in this header. It is optional, but must agree with the checksum.
     sdk_algorithm = headers.get("x-amz-sdk-checksum-algorithm")
     if sdk_algorithm is None and not trailers and HEADERS.keys().isdisjoint(headers):
-        # A checksum with an unknown algorithm must be refused, or the client would believe it was verified.
+        # Refuse a sole checksum of an unknown algorithm, or the client would believe the body was verified.
         # One search in the joined names saves most requests a loop over their headers.
         if PREFIX in " ".join(headers):
             _refuse_unknown(headers)

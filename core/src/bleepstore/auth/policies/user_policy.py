@@ -48,7 +48,7 @@ from bleepstore.exchange import Access
 from bleepstore.http.wildcards import Wildcard, wildcard
 
 SERVICES = frozenset({"*", "s3", "iam", "sts", "bleepstore"})
-"""Services whose actions this server has. Policies may also name others, with any conditions."""
+"""Services whose actions this server has. Policies may also name others, and their condition keys."""
 _ACTION = re.compile(r"\*|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+")
 _RESOURCE = re.compile(r"\*|arn:[^:]*:[^:]*:[^:]*:[^:]*:.+", re.DOTALL)
 _USER_NAME = re.compile(r"\$\{aws:username\}", re.IGNORECASE)
@@ -262,7 +262,7 @@ def _read_statement(item: dict[str, Any]) -> Statement:
     actions = read_patterns(item, "Action", _read_action)
     services = {pattern.text.partition(":")[0] for pattern in actions.patterns}
 
-    # A statement that is only about other services never applies here, so it may have any condition.
+    # A statement that is only about other services never applies here, so it may use their condition keys.
     can_apply_here = actions.negated or not services.isdisjoint(SERVICES)
     about: Subject = "here" if can_apply_here else "elsewhere"
     # This also checks `Effect`, so it comes before that element is used.

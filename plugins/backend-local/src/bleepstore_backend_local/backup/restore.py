@@ -136,7 +136,7 @@ class NewStore:
             disks=options.disk,
             complete=options.complete,
             serves_folder=serves_folder,
-            is_trial=not options.missing and is_trial_restore(database, objects, asked=options.trial),
+            is_trial=not options.missing and is_trial_restore(database, objects, requested=options.trial),
         )
 
     @property

@@ -18,18 +18,19 @@ FREE_PORTS = " --port 0 --console-address 127.0.0.1:0"
 """The options with which a trial starts next to its original."""
 
 
-def is_trial_restore(database: Path, objects: Path | None, *, asked: bool) -> bool:
+def is_trial_restore(database: Path, objects: Path | None, *, requested: bool) -> bool:
     """Whether a restore creates a trial. Continuing an interrupted trial restore also creates one.
 
     Raises CommandFailed if the trial would use the files of its original.
     """
     has_begun = is_present(trial_file(database))
-    if has_begun or asked:
+    if has_begun or requested:
         check_own_objects(database, objects)
     has_lost_database = not is_present(database) and is_present(database.parent / "status")
-    if asked and not has_begun and has_lost_database and objects is not None and id_of_objects(objects):
+    is_new_trial = requested and not has_begun
+    if is_new_trial and has_lost_database and objects is not None and id_of_objects(objects):
         raise CommandFailed(f"{objects}: has the files of a real store: restore a trial into a new directory")
-    return has_begun or asked
+    return has_begun or requested
 
 
 def begin_trial(database: Path) -> None:
