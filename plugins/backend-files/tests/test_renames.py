@@ -117,6 +117,13 @@ async def test_read_only_folder_refuses_a_rename(share):
         await rename(share, "old", "new")
 
 
+async def test_recovery_without_a_parked_file_succeeds_in_a_read_only_folder(share):
+    share.write("a")
+    await share.start(read_only=True)
+    await share.backend.recover_rename("b/a", "b/a/b")
+    assert share.names() == ["a"]
+
+
 async def test_copy_between_mounts_keeps_date_mode_owner_and_headers(share, monkeypatch):
     await share.put("old", headers={"content-type": "a/b"})
     old = share.bucket / "old"

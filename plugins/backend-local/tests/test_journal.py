@@ -105,6 +105,18 @@ def test_journal_holds_exactly_what_is_in_flight(tmp_path_factory, steps: list[t
     looking.close()
 
 
+async def test_settling_a_discarded_write_keeps_the_entry_of_another_write(root: Path):
+    storage = LocalBackend(root)
+    await storage.start(STORE, fresh=True)
+    staged = await storage.stage(NAMES[0])
+    await staged.publish()
+    await staged.discard()
+    storage.journal.enter(NAMES[0])  # another write of the same blob
+    await staged.settle()
+    await storage.stop()  # waits until the settled names are erased
+    assert storage.journal.all() == {NAMES[0]}
+
+
 def test_name_that_did_not_fit_on_a_full_disk_hides_no_other(folder: Path, monkeypatch):
     journal, looking = Journal(folder, "journal"), Journal(folder, "looking")
     journal.enter(NAMES[0])

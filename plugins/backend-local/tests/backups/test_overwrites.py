@@ -52,6 +52,14 @@ def test_damaged_new_version_keeps_the_previous_backup_for_ever(stopped, how):
     stopped.command("restore", stopped.new, stopped.folder, status=1)
 
 
+def test_damaged_new_object_keeps_no_state_for_the_version_of_another_key(stopped):
+    stopped.put(["note"], b"first")
+    stopped.back_up()
+    stopped.put(["note"], b"second")
+    damage(stopped.data / stopped.put_file("photo"))
+    assert stopped.back_up("--keep-days", 0, status=1)["states"] == []
+
+
 def test_copy_is_replaced_only_with_an_intact_file(stopped):
     blob = stopped.put_file("photo")
     original = stopped.data / blob

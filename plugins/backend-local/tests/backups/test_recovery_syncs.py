@@ -14,6 +14,7 @@ from bleepstore.sqlite.files.trial_mark import trial_file
 from bleepstore.sqlite.key_rows import KeyRow, put_key
 from bleepstore.sqlite.schema import open_writer
 from bleepstore.storage import disk_files
+from bleepstore_backend_local.backup.copy_from_disks import PIECE
 from bleepstore_backend_local.backup.kept_states import remove_state
 from bleepstore_backend_local.backup.notes import NOTES
 from bleepstore_backend_local.backup.saved_keys import keys_of_backup, update_keys_of_state
@@ -100,8 +101,9 @@ def test_kept_state_loses_its_name_durably_before_its_files_are_deleted(tmp_path
     assert at_deletion == [False]
 
 
-def test_backup_of_several_disks_syncs_its_copies_and_notes(stopped, other_disk, tmp_path, monkeypatch):
-    blob = stopped.put_file("photo")
+def test_backup_of_several_disks_syncs_complete_copies_and_notes(stopped, other_disk, tmp_path, monkeypatch):
+    blob = stopped.put_file("photo", bytes(PIECE + 1))
+    content = (stopped.data / blob).read_bytes()
     disk = tmp_path / "second"
     disk.mkdir()
     add_disk(stopped.data / "objects", disk)
@@ -109,6 +111,7 @@ def test_backup_of_several_disks_syncs_its_copies_and_notes(stopped, other_disk,
     synced = []  # SyncedFiles would search all folders of blobs for each of their syncs
     replace_syncs(monkeypatch, lambda descriptor: synced.append(os.fstat(descriptor)))
     stopped.back_up()
+    assert (stopped.folder / blob).read_bytes() == content
     synced_sizes = {status.st_ino: status.st_size for status in synced}
     for name in (blob, NOTES):
         status = (stopped.folder / name).stat()

@@ -311,6 +311,13 @@ async def test_full_target_is_pruned_after_the_grace_period(store, target, unuse
     assert await store.saved(3) == {"other", "photo"}
 
 
+async def test_run_to_a_full_target_is_not_repeated_if_nothing_was_pruned(store, target, unused_blob):
+    blob = await store.put("new")
+    with pytest.raises(TargetFailed, match="full"):
+        await store.back_up()
+    assert target.called("publish", "blobs") == [blob]
+
+
 async def test_full_target_keeps_the_blobs_that_failed_runs_have_sent(store, target, unused_blob):
     await store.put("new")
     target.max_files += 1

@@ -11,7 +11,7 @@ from bleepstore_backend_local.blobs.staging import LocalStaged
 from tests.support.waiting import async_wait_for
 
 from .conftest import Cluster
-from .test_full_nodes import full, held_by
+from .test_full_nodes import count_requests, full, held_by
 from .test_surplus_copies import BLOB, store_copies
 
 pytestmark = pytest.mark.anyio
@@ -87,6 +87,18 @@ async def test_empty_blob_gets_its_copies(cluster):
     staged = await cluster["a"].files.stage(BLOB.name)
     assert len(cluster.having(await staged.publish())) == 2
     await staged.settle()
+
+
+async def test_write_during_a_change_of_members_sends_no_holder_a_second_copy(cluster):
+    requests = count_requests(cluster["b"])
+    files = cluster["a"].files
+    staged = await files.stage(held_by(cluster, "a", "b")[0])
+    await staged.write(b"data")
+    await staged.publish()
+    cluster.tell(out=("c",))
+    await staged.settle()
+    await asyncio.gather(*files.copies._background)
+    assert requests["PUT", "/blobs"] == 1
 
 
 async def test_write_does_not_wait_for_further_replicas(cluster, put):
