@@ -9,8 +9,16 @@ import sqlite3
 from itertools import islice
 
 import pytest
-from bleepstore.metadata import Refused
-from bleepstore.metadata.commands import CountUsage, CreateBucket, PutBucketDocument, SetQuota
+from bleepstore.metadata import ObjectProperties, Refused
+from bleepstore.metadata.bucket_copies import DropRows
+from bleepstore.metadata.commands import (
+    CommitObject,
+    Content,
+    CountUsage,
+    CreateBucket,
+    PutBucketDocument,
+    SetQuota,
+)
 from bleepstore.metadata.rehearsal_commands import AgeBucket
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.apply.machine import State
@@ -104,6 +112,28 @@ def test_new_document_never_makes_a_bucket_forget_its_others(hit):
     lists = [names for (names,) in state.connection.execute("SELECT documents FROM buckets")]
     assert {names[:1] for names in lists} == {"a"}
     assert max(map(len, lists)) > 1
+
+
+def test_dropped_bucket_releases_no_blob_of_a_row_that_its_deletion_would_miss():
+    state = State(database())
+    stamp = {"id": "0", "at": 1}
+    result_of(state, CreateBucket(**stamp, name="fork", owner="o", region="r"))
+    for number in range(5):
+        content = Content(size=1, blob=f"blob-{number}")
+        values = {"content": content, "etag": "e", "properties": ObjectProperties(owner="o")}
+        result_of(state, CommitObject(**stamp, bucket=1, key=f"key-{number}", **values))
+    state.connection.execute("UPDATE buckets SET name = '@1'")  # the name of a dropped bucket
+
+    # The last row is intact, but a search for its key turns back at the damaged one in the middle.
+    image = bytearray(state.connection.serialize())
+    (root,) = state.connection.execute("SELECT rootpage FROM sqlite_master WHERE name = 'current'").fetchone()
+    image[image.index(b"key-2", (root - 1) * PAGE)] = ord("z")
+    damaged = State(database(image))
+
+    with pytest.raises(sqlite3.DatabaseError) as raised:
+        result_of(damaged, DropRows(**stamp, target=1, rows=1))
+    assert is_damage(raised.value)
+    assert damaged.connection.execute("SELECT blob FROM garbage").fetchall() == []
 
 
 @pytest.mark.parametrize(
