@@ -6,6 +6,9 @@
 # the default is to refuse. Handlers ask them only through this module. *Facts* are values for the conditions
 # of policies that replace those of the request. A *dialect* replaces some of AWS's rules, as MinIO's does.
 #
+# One allow is not always enough: a user also needs an allow from its own policies, unless access is granted
+# to it directly or publicly. The policies of its key and session must allow the request too.
+#
 # The pipeline calls `load` and `authorize` before the handler. A handler authorizes again if:
 #
 # - it has waited for a body, because permissions, bucket, object and upload may have changed;

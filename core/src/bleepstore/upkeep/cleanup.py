@@ -3,6 +3,7 @@
 - *Garbage*: blobs (stored bytes) that the metadata records as unused, once no request reads them.
 - *Abandoned* blobs, which a process was writing when it ended, if no row of the metadata names them.
 - Multipart uploads that received no part for ``upkeep.upload_expiry_days``, or whose bucket was deleted.
+  A lifecycle rule with a later date, a clock jump or a test restore keeps an idle upload.
 - The annotations of deleted versions, and the expired leases of event listeners.
 
 If damaged metadata leaves a doubt, or if the backend fails, the data stays for a later round.

@@ -101,6 +101,7 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
 
     # The commit decides the condition, so that no other write can come between the check and the change. It
     # gets the connection, ``x.sender``, so that it can drop the write of a client that has given up.
+    # A gateway finishes such a write anyway.
     committed = await received.commit(command, x.sender)
 
     headers = encryption_headers(x, received.encryption, context=True)

@@ -133,7 +133,7 @@ def _check_quota(
     added_objects, added_bytes = key_versions.growth(transaction, command, size, properties, row)
     added_bytes -= freed_bytes
 
-    is_cluster = transaction.applied != 0
+    is_cluster = bool(transaction.applied)
     if is_cluster:  # a damaged intent could change the result on this node only
         row_checksums.check_where(db, "intents", "TRUE", ())
 

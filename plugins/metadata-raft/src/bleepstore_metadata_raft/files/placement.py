@@ -50,7 +50,7 @@ class Placement:
             (*first, *order(ending, drained)) for ending, first in enumerate(self._orders_of(weights))
         ]
         self._slices = {
-            member: tuple(at for at, order in enumerate(self._orders) if member in order[:replicas])
+            member: tuple(at for at, ranked in enumerate(self._orders) if member in ranked[:replicas])
             for member in members
         }
 
