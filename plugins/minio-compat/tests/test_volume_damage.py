@@ -254,7 +254,7 @@ def test_unreadable_bucket_metadata_is_reported(root):
     path.write_bytes(data.replace(b"GOVERNANCE", b"COMPLIANCE"))
     assert "the data has the ETag" in volume.bucket("settings").problem.detail
     path.write_bytes(data)
-    sealed = {"X-Minio-Internal-Server-Side-Encryption-S3-CoveredColumns-Key": b"key"}
+    sealed = {"X-Minio-Internal-Server-Side-Encryption-S3-Sealed-Key": b"key"}
     change(path, lambda _, __, body: body["V2Obj"]["MetaSys"].update(sealed))
     assert volume.bucket("settings").problem.reason == Reason.ENCRYPTED
     path.unlink()

@@ -31,7 +31,7 @@ killed_run.arm([{step!r}])
 KILL_AFTER_NEW_FOLDER = """
 import os, signal
 from bleepstore_backend_local.backup.targets import target_detection
-places.sync_folder = lambda _: os.kill(os.getpid(), signal.SIGKILL)
+target_detection.sync_folder = lambda _: os.kill(os.getpid(), signal.SIGKILL)
 """
 
 

@@ -27,13 +27,13 @@ pathlib.Path.hardlink_to = refuse
 """
 MOVE_DURING_COPY = """
 from bleepstore_backend_local.backup import copy_from_disks
-gathering.PIECE, read_piece = 65536, gathering._read_piece
+copy_from_disks.PIECE, read_piece = 65536, copy_from_disks._read_piece
 def read_and_move(path, at):
     piece = read_piece(path, at)
     if str(path) == {source!r}:
         path.rename({target!r})
     return piece
-gathering._read_piece = read_and_move
+copy_from_disks._read_piece = read_and_move
 """
 ADD_DURING_BACKUP = """
 from pathlib import Path

@@ -21,12 +21,12 @@ PART = content("part", 5 * 1024 * 1024)
 DELETE_BEFORE_COPY = """
 from bleepstore_backend_local.backup import copy_to_disks
 from tests.support.wire.s3_client import S3Client
-copy = spreading.copy_blob
+copy = copy_to_disks.copy_blob
 async def delete_and_copy(*arguments):
     with S3Client({port}) as client:
         assert client.ask("DELETE", "/photos/b").status == 204
     await copy(*arguments)
-spreading.copy_blob = delete_and_copy
+copy_to_disks.copy_blob = delete_and_copy
 """
 BAD_SECTOR = """
 import errno, os

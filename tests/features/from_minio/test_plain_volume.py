@@ -38,7 +38,7 @@ REFUSED = {
     ),
     "future": (b'{"version":"2"}', "it has the version '2'; restore that file, or delete it"),
     "header": ({"content-type": "a\r\nb: c"}, "has control characters"),
-    "sealed": ({"X-Minio-Internal-Server-Side-Encryption-CoveredColumns-Key": "a"}, "encrypted with SSE-C"),
+    "sealed": ({"X-Minio-Internal-Server-Side-Encryption-Sealed-Key": "a"}, "encrypted with SSE-C"),
     "squeezed": ({"X-Minio-Internal-compression": "klauspost/compress/s2"}, "MinIO compressed the data"),
 }
 
