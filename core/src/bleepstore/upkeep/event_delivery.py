@@ -175,7 +175,7 @@ async def _apply_or_wait(services: Services, command: Command, interval: float =
     if await _apply_unless_full(services, command):
         return
     log.warning("the disk is full: the positions of event sinks are stored when it has room again")
-    while not await _apply_unless_full(services, command):  # noqa: ASYNC110
+    while not await _apply_unless_full(services, command):  # noqa: ASYNC110 - no event signals space
         await asyncio.sleep(interval)
 
 

@@ -44,9 +44,9 @@ from bleepstore.http.dates import parse_amz_date, parse_http_date
 
 WEEK = 604_800
 """Maximum lifetime of a presigned URL, in seconds."""
-TOKEN = "x-amz-security-token"  # noqa: S105
+TOKEN = "x-amz-security-token"  # noqa: S105 - only a name
 """The name of the session token in a header or a form."""
-QUERY_TOKEN = "X-Amz-Security-Token"  # noqa: S105
+QUERY_TOKEN = "X-Amz-Security-Token"  # noqa: S105 - only a name
 """The name of the session token in a presigned URL."""
 REGION_LOOKUPS = frozenset({"ListBuckets", "GetBucketLocation"})
 """Operations that clients sign for us-east-1 before they know the region of a bucket."""

@@ -6,7 +6,7 @@ from bleepstore.storage import BackendFailed, BlobMissing, Damaged, OutOfSpace, 
 
 REFUSAL = "x-bleepstore-refusal"
 """Header of the reply to an unauthenticated request."""
-SECRET = "secret"  # noqa: S105
+SECRET = "secret"  # noqa: S105 - only a name
 """The value of that header if the nodes have different secrets."""
 
 
