@@ -11,7 +11,7 @@ from tests.support.repository import ROOT
 
 AXE = ROOT / ".tools/axe/node_modules/axe-core/axe.min.js"
 PICTURES = Path(folder).resolve() if (folder := os.environ.get("CONSOLE_PICTURES")) else None
-LOOKS = {"light": (1280, False), "dark": (1280, True), "narrow": (390, False)}
+LOOKS = {"light": (1366, False), "dark": (1366, True), "narrow": (390, False)}
 SIGN_IN = """
 await fetch("/sign-out", {method: "POST", redirect: "manual"});
 const [access_key, secret_key] = arguments;
