@@ -64,7 +64,7 @@ def test_page_has_the_state_the_list_and_the_result_of_back_up_now(saving, sign_
     page = submit(console, "run")
     wait_for(lambda: "data-waiting" not in console.get("/backups/list", headers=JSON).text)
     assert "The backup ended just nowComplete" in page
-    assert re.search(r"Next run[-\d]+ [:\d]+ UTC\S* \(every 1 h.*?\) Last checkjust now: no faults", page), (
+    assert re.search(r"Next run[-\d]+ [:\d]+ UTC\S* \(every hour.*?\) Last checkjust now: no faults", page), (
         page
     )
     assert re.search(r" 2 [-\d]+ [:\d]+ UTC\S* 2 7 B", text_of(console.get("/backups/list", headers=JSON)))

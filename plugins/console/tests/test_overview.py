@@ -93,7 +93,7 @@ def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, si
         assert "b-large 1 2.0 KiB a-small 1 5 B" in page
         assert f"0 server errors (5xx) {errors} client error" in page
         assert re.search(r"2\.\d KiB received", page)
-        assert ("per 15 min" in page) == (span == "day")
+        assert ("per 15 minutes" in page) == (span == "day")
     for text in ("No problems", "Free space", "New bucket", "before the server started"):
         assert text in page
 

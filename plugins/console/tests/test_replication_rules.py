@@ -74,7 +74,7 @@ def test_failing_rule_is_shown_with_its_error_and_on_the_server_page(console, si
     ("changes", "warning"),
     [
         ({"pending": 5, "lag": 899}, ""),
-        ({"pending": 5, "lag": 7200}, "The copy is 2 h behind."),
+        ({"pending": 5, "lag": 7200}, "The copy is 2 hours behind."),
         ({"pending": 5, "state": "down"}, "The target is down."),
         ({"state": "down"}, ""),
         ({"failed": 1200}, "1,200 versions could not be copied."),

@@ -65,9 +65,9 @@ def test_one_disk_is_shown_once():
 def test_age_has_its_largest_unit():
     now = datetime(2030, 1, 31, 12, tzinfo=UTC)
     times = [now - timedelta(seconds=age) for age in (59, 61, 7199, 3 * 86_400 + 3600, 8 * 86_400)]
-    expected = ["just now", "1 min ago", "1 h ago", "3 d ago", format_time(times[-1])]
+    expected = ["just now", "1 minute ago", "1 hour ago", "3 days ago", format_time(times[-1])]
     assert [ago(time, now) for time in times] == expected
-    assert [day(time, now) for time in times[2:]] == ["today", "3 d ago", "8 d ago"]
+    assert [day(time, now) for time in times[2:]] == ["today", "3 days ago", "8 days ago"]
 
 
 @pytest.mark.full
@@ -80,6 +80,6 @@ def test_target_of_the_backups_and_its_failure_are_shown(sign_in, tmp_path):
         console = sign_in(of=server)
         shown = facts(console.get("/server").text)
         assert "Last backup:" in console.get("/overview").text
-    assert shown["Backup target"] == f"{store.url}, every 1 s"
+    assert shown["Backup target"] == f"{store.url}, every second"
     assert "number" in shown["Newest backup there"]
     assert {"Failed backup", "Backups checked"} <= shown.keys()

@@ -9,9 +9,10 @@ from urllib.parse import quote, urlencode
 
 import jinja2
 from bleepstore.client.pages import in_turns
-from bleepstore.terminal import counted, format_bytes, format_duration, format_time
+from bleepstore.terminal import counted, format_bytes, format_time
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
+from bleepstore_console.durations import duration, spell_out_durations
 from bleepstore_console.field_values import to_field
 from bleepstore_console.file_types import file_type
 from bleepstore_console.permissions import may_configure
@@ -34,28 +35,24 @@ def folders_and_objects(folders: int, objects: int, separator: str = ", ") -> st
 
 
 def ago(time: datetime | None, now: datetime | None = None) -> str:
-    """How long ago: ``3 min ago``, with one unit. It is the time itself if it was more than a week."""
+    """How long ago: ``3 minutes ago``, with one unit. It is the time itself if it was more than a week."""
     if time is None:
         return ""
     seconds = ((now or datetime.now(UTC)) - time).total_seconds()
     if seconds < 60:
         return "just now"
     unit = next(unit for unit in (SECONDS_PER_DAY, 3600, 60) if seconds >= unit)
-    return (
-        format_time(time)
-        if seconds >= 8 * SECONDS_PER_DAY
-        else f"{format_duration(seconds // unit * unit)} ago"
-    )
+    return format_time(time) if seconds >= 8 * SECONDS_PER_DAY else f"{duration(seconds // unit * unit)} ago"
 
 
 def day(time: datetime | None, now: datetime | None = None) -> str:
-    """The age of a time of which only the day is known: ``today``, ``yesterday``, ``3 d ago``."""
+    """The age of a time of which only the day is known: ``today``, ``yesterday``, ``3 days ago``."""
     if time is None:
         return ""
     days = ((now or datetime.now(UTC)).date() - time.date()).days
     if days < 1:
         return "today"
-    return "yesterday" if days == 1 else f"{format_duration(days * SECONDS_PER_DAY)} ago"
+    return "yesterday" if days == 1 else f"{duration(days * SECONDS_PER_DAY)} ago"
 
 
 def address(path: str, /, **query: Any) -> str:
@@ -74,6 +71,7 @@ def _environment() -> jinja2.Environment:
         lstrip_blocks=True,
     )
     environment.filters.update(size=size, ago=ago, day=day, time=format_time)
+    environment.filters.update(spell_out_durations=spell_out_durations)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
     environment.globals.update(folders_and_objects=folders_and_objects, may_configure=may_configure)

@@ -6,9 +6,9 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from bleepstore.client import Client, ClientError
-from bleepstore.terminal import format_duration
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.durations import duration
 
 MAX_LAG = 900
 """Seconds after which a rule counts as behind, as in the example of an alert."""
@@ -33,7 +33,7 @@ class ShownReplicationRule(NamedTuple):
 
     @property
     def waited(self) -> str:
-        return format_duration(self.lag)
+        return duration(self.lag)
 
     @property
     def warning(self) -> str:

@@ -10,7 +10,9 @@ from datetime import datetime, timedelta
 from itertools import count
 from typing import Any, NamedTuple
 
-from bleepstore.terminal import format_bytes, format_duration, format_time
+from bleepstore.terminal import format_bytes, format_time
+
+from bleepstore_console.durations import interval
 
 MIN_HEIGHT = 1.5
 """Percent. A single error stays visible next to thousands."""
@@ -63,7 +65,7 @@ class History:
         self.since = datetime.fromisoformat(reply["since"])
         self._steps = [{**step, "time": datetime.fromisoformat(step["time"])} for step in reply["steps"]]
         length = timedelta(seconds=reply["step_seconds"])
-        self.unit = "minute" if reply["step_seconds"] == 60 else format_duration(reply["step_seconds"])
+        self.unit = interval(reply["step_seconds"])
         self.known_steps = [step for step in self._steps if step["time"] + length > self.since]
         """The steps since the start of the server."""
         self.unknown_width = round(100 - 100 * len(self.known_steps) / len(self._steps), 2)

@@ -8,10 +8,10 @@ from datetime import datetime
 from typing import Any
 
 from bleepstore.client import ClientError
-from bleepstore.terminal import format_duration
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.durations import duration
 from bleepstore_console.visitor import Visitor, screen
 
 PATH = "/notifications"
@@ -67,7 +67,7 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
         name: target[name] and datetime.fromisoformat(target[name]) for name in ("answered", "failing_since")
     }
     type_name = TYPES.get(target["type"], target["type"])
-    lag = format_duration(target["lag_seconds"])
+    lag = duration(target["lag_seconds"])
     answer = _without_html(target["answer"] or "")
     return {**target, **times, "type": type_name, "lag": lag, "answer": answer}
 

@@ -20,8 +20,8 @@ from bleepstore_console.visitor import Visitor, screen
 
 MAX_BUCKETS = 6
 SPANS = {
-    "hour": ("Last hour", ("1 h ago", "30 min ago", "now")),
-    "day": ("Last day", ("1 d ago", "12 h ago", "now")),
+    "hour": ("Last hour", ("1 hour ago", "30 minutes ago", "now")),
+    "day": ("Last day", ("1 day ago", "12 hours ago", "now")),
 }
 """The name of each tab, and the labels of the horizontal axis."""
 

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from bleepstore.terminal import format_duration
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.durations import duration, interval
 from bleepstore_console.problem_banner import acknowledge
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.sidebar import SidebarLink, admin_call, may_open
@@ -36,7 +36,7 @@ async def show(visitor: Visitor) -> Response:
     return await visitor.page(
         "server/server.html",
         node=node,
-        duration=format_duration(node["uptime_seconds"]),
+        duration=duration(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         statuses=statuses,
@@ -70,7 +70,7 @@ def backup_target(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
         "checked": target["checked"],
     }
     parsed = {name: text and datetime.fromisoformat(text) for name, text in times.items()}
-    return {**target, **parsed, "pause": format_duration(target["pause_seconds"])}
+    return {**target, **parsed, "pause": interval(target["pause_seconds"])}
 
 
 def disks_by_node(node: Mapping[str, Any], statuses: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:

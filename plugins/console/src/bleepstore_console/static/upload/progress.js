@@ -9,13 +9,15 @@ const TROUBLES = {
   "signed out": "You are signed out. Sign in again in another tab, and the upload continues.",
 };
 
+const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+
 function duration(seconds) {
-  if (seconds < 60) return `${Math.ceil(seconds)} s`;
-  if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
-  return `${Math.round(seconds / 3600)} h`;
+  if (seconds < 60) return counted(Math.ceil(seconds), "second");
+  if (seconds < 5400) return counted(Math.round(seconds / 60), "minute");
+  return counted(Math.round(seconds / 3600), "hour");
 }
 
-export const files = (count) => (count === 1 ? "1 file" : `${count.toLocaleString("en")} files`);
+export const files = (count) => counted(count, "file");
 
 export class Progress {
   #samples = [];
