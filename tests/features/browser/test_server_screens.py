@@ -20,6 +20,8 @@ SCREENS = {
     "notification targets": Screen("/notifications", "main [role=alert]", "$('[value=archive]').click()"),
     "encryption keys": Screen("/encryption", ".badge.warning"),
     "manual": Screen("/manual/docs/secure/quotas.md", ".manual pre"),
+    "manual search": Screen("/manual/search?text=public+bucket", ".manual-results mark"),
+    "manual search without results": Screen("/manual/search?text=xyzzy", ".manual .empty"),
 }
 EARLIER_REQUESTS = """
 import random

@@ -32,7 +32,7 @@ WITHOUT_CLIENT_TEXT = (
     "bleepstore_minio_compat.start.",
     # Our own messages and pages, and the helpers for tests.
     "bleepstore.monitoring.backup_targets:take_over_remedy",
-    "bleepstore_console.manual.manual_pages:rendered",
+    "bleepstore_console.manual.manual_pages:parse",
     "bleepstore_testing.kits.",
     "bleepstore_testing.server.",
 )

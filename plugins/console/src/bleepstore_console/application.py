@@ -16,7 +16,7 @@ from bleepstore_console.folders import archive, ask_before_deletion, folder, obj
 from bleepstore_console.guards import Guards
 from bleepstore_console.history import deleted_page, past_folder, versions
 from bleepstore_console.jobs import job_pages, new_job
-from bleepstore_console.manual import manual_pages
+from bleepstore_console.manual import manual_pages, manual_search
 from bleepstore_console.moving import destinations, moves, new_folder
 from bleepstore_console.objects import files, query_download, share
 from bleepstore_console.objects.markdown_preview import markdown_pool
@@ -77,6 +77,7 @@ SCREENS = (
     encryption_keys,
     backups_page,
     backup_files,
+    manual_search,  # before the pages, whose route matches every path below /manual
     manual_pages,
 )
 """Each has ``routes``."""

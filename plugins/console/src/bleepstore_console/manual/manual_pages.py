@@ -12,8 +12,9 @@ import os
 import posixpath
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache, lru_cache
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -26,6 +27,7 @@ from bleepstore_console.static_files import TYPES
 from bleepstore_console.visitor import Visitor, screen
 
 if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
     from markdown_it.token import Token
 
 PACKAGE = Path(__file__).parent
@@ -70,32 +72,56 @@ async def show_index(visitor: Visitor) -> Response:
 
 @lru_cache(maxsize=16)
 def rendered(name: str) -> ManualPage:
-    from markdown_it import MarkdownIt
-
-    markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
-    text = re.sub(r"^ *<!--.*?-->\n", "", files()[name].read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
-    tokens = markdown.parse(text)
-    titles = _add_anchors(tokens)
+    tokens = parse(name)
     for token in tokens:
         if token.attrs.pop("style", "") == "text-align:right":  # the pages allow no inline style
             token.attrs["class"] = "number"
         _unlink_missing_files(token.children or (), posixpath.dirname(name))
+    markdown = _markdown()
     html = markdown.renderer.render(tokens, markdown.options, {})
     # The keyboard must reach parts that scroll.
-    return ManualPage(titles[0] if titles else name, re.sub(r"<(pre|table)>", r'<\1 tabindex="0">', html))
+    html = re.sub(r"<(pre|table)>", r'<\1 tabindex="0">', html)
+    title = next((text for _, text in _headings(tokens)), name)
+    return ManualPage(title, html)
 
 
-def _add_anchors(tokens: Sequence[Token]) -> Sequence[str]:
-    """Give each heading an anchor, and return the texts of the headings."""
-    titles = []
-    used = Counter[str]()
-    for index, token in enumerate(tokens):
+def parse(name: str) -> list[Token]:
+    """Parse a page without its comments. Each heading has its anchor in the attribute ``id``."""
+    source = files()[name].read_text("utf-8")
+    source = re.sub(r"^ *<!--.*?-->\n", "", source, flags=re.MULTILINE | re.DOTALL)
+    tokens = _markdown().parse(source)
+    _add_anchors(tokens)
+    return tokens
+
+
+def plain_text(token: Token) -> str:
+    """The text of a token, without markup and link targets."""
+    if token.type in ("softbreak", "hardbreak"):
+        return " "
+    if token.children:
+        return "".join(plain_text(child) for child in token.children)
+    return token.content
+
+
+def _markdown() -> MarkdownIt:
+    from markdown_it import MarkdownIt
+
+    return MarkdownIt("commonmark", {"html": False}).enable("table")
+
+
+def _headings(tokens: Sequence[Token]) -> Iterator[tuple[Token, str]]:
+    """Yield the opening token and the text of each heading."""
+    for token, content in pairwise(tokens):
         if token.type == "heading_open":
-            titles.append("".join(part.content for part in tokens[index + 1].children or ()))
-            anchor = re.sub(r"[^\w\- ]", "", titles[-1].lower()).replace(" ", "-")
-            token.attrs["id"] = f"{anchor}-{used[anchor]}" if used[anchor] else anchor
-            used[anchor] += 1
-    return titles
+            yield token, plain_text(content)
+
+
+def _add_anchors(tokens: Sequence[Token]) -> None:
+    used = Counter[str]()
+    for token, text in _headings(tokens):
+        anchor = re.sub(r"[^\w\- ]", "", text.lower()).replace(" ", "-")
+        token.attrs["id"] = f"{anchor}-{used[anchor]}" if used[anchor] else anchor
+        used[anchor] += 1
 
 
 def _unlink_missing_files(tokens: Sequence[Token], folder: str) -> None:

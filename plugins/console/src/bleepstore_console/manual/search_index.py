@@ -1,0 +1,123 @@
+"""A full-text index of the manual, in memory, with one row for each section of a page.
+
+SQLite stems the words, ranks the sections and cuts the excerpts: https://www.sqlite.org/fts5.html
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import NamedTuple
+
+from bleepstore_console.manual.manual_pages import parse, plain_text
+
+MAX_RESULTS = 30
+MARK = "\x1f"
+"""This character encloses each matching word in an excerpt. No page contains it."""
+STOP_WORDS = frozenset({"a", "an", "can", "do", "does", "how", "i", "is", "my", "the", "to", "what", "why"})
+"""Words that are part of a question, but not of its answer."""
+
+CREATE = """
+CREATE VIRTUAL TABLE sections
+USING fts5(title, heading, text, page UNINDEXED, anchor UNINDEXED, weight UNINDEXED, tokenize = porter)
+"""
+INSERT = "INSERT INTO sections VALUES (:title, :heading, :text, :page, :anchor, :weight)"
+# The numbers in bm25() are the weights of title, heading and text. The best match has the lowest score.
+SELECT = """
+SELECT page, anchor, title, heading, snippet(sections, 2, :mark, :mark, '…', 28)
+FROM sections WHERE sections MATCH :query
+ORDER BY bm25(sections, 3, 10, 1) * weight LIMIT :limit
+"""
+
+
+@dataclass
+class Section:
+    """A heading, and the text up to the next heading."""
+
+    page: str
+    title: str
+    anchor: str
+    heading: str
+    text: str = ""
+
+
+class Match(NamedTuple):
+    page: str
+    anchor: str
+    title: str
+    heading: str
+    excerpt: list[str]
+    """The parts of an excerpt. Every second part matches the search."""
+
+
+class Results(NamedTuple):
+    with_all_words: list[Match]
+    with_some_words: list[Match]
+
+
+class SearchIndex:
+    """The index of these pages. Only the thread that created it may use it."""
+
+    def __init__(self, pages: Iterable[str]) -> None:
+        self._database = sqlite3.connect(":memory:")
+        with self._database:
+            self._database.execute(CREATE)
+            for page in pages:
+                rows = [{**vars(section), "weight": _weight(section)} for section in _sections(page)]
+                self._database.executemany(INSERT, rows)
+
+    def search(self, text: str) -> Results:
+        """Find the sections that have all words of ``text``. If they are few, add those with some."""
+        phrases = _phrases(text)
+        if not phrases:
+            return Results([], [])
+        # Whole words come first, because the stem of "CORS" is also a prefix of "core" and "correct".
+        matches = self._select(" ".join(phrases))
+        if not matches:
+            matches = self._select(" ".join(f"{phrase}*" for phrase in phrases))
+        listed = {(match.page, match.anchor) for match in matches}
+        candidates = self._select(" OR ".join(phrases))
+        others = [match for match in candidates if (match.page, match.anchor) not in listed]
+        return Results(matches, others[: MAX_RESULTS - len(matches)])
+
+    def _select(self, query: str) -> list[Match]:
+        parameters = {"query": query, "mark": MARK, "limit": MAX_RESULTS}
+        return [
+            Match(page, anchor, title, heading, excerpt.split(MARK))
+            for page, anchor, title, heading, excerpt in self._database.execute(SELECT, parameters)
+        ]
+
+
+def _sections(page: str) -> list[Section]:
+    """Split a page at its headings. The first heading is the title of the page."""
+    sections: list[Section] = []
+    for previous, token in pairwise(parse(page)):
+        text = plain_text(token)
+        if previous.type == "heading_open":
+            title = sections[0].heading if sections else text
+            sections.append(Section(page, title, anchor=str(previous.attrs["id"]), heading=text))
+        elif sections and text:
+            is_cell = previous.type in ("th_open", "td_open")
+            separator = " · " if is_cell and sections[-1].text else " "
+            sections[-1].text += separator + text
+    return sections
+
+
+def _weight(section: Section) -> float:
+    """The factor for the score of a section."""
+    if section.page.startswith(("specs/", "docs/benchmarks/")):
+        # These pages use the same words as the guides, but explain no task.
+        return 0.6
+    is_introduction = section.heading == section.title
+    return 1.1 if is_introduction else 1.0
+
+
+def _phrases(text: str) -> list[str]:
+    """Quote each word, so that none is an operator. ``server.host`` becomes the phrase ``"server host"``."""
+    words = {" ".join(re.findall(r"[^\W_]+", word)) for word in text.lower().split()}
+    words.discard("")
+    keywords = words - STOP_WORDS
+    return [f'"{word}"' for word in sorted(keywords or words)]
