@@ -23,7 +23,7 @@ from typing import Any
 
 from bleepstore.access import Decision
 from bleepstore.auth.policies.policy_conditions import Condition, InvalidCondition, Subject, read_conditions
-from bleepstore.auth.policies.policy_variables import variable_problem
+from bleepstore.auth.policies.policy_variables import pattern_of, variable_problem
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
@@ -60,6 +60,11 @@ class PatternSet:
 
     patterns: tuple[Wildcard, ...]
     negated: bool = False
+
+    @classmethod
+    def of(cls, texts: Iterable[str], *, negated: bool) -> PatternSet:
+        """Compile patterns without validating them."""
+        return cls(tuple(map(pattern_of, texts)), negated)
 
     def has(self, text: str) -> bool:
         for pattern in self.patterns:  # twice as fast as ``any``
