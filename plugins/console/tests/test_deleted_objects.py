@@ -1,4 +1,4 @@
-"""The page of deleted objects: which rows it has, and what Restore and Delete for good change."""
+"""The page of deleted objects: which rows it has, and what Restore and Delete permanently change."""
 
 import html
 import re
@@ -48,7 +48,7 @@ def rows(console, bucket, prefix=""):
 
 
 def question(console, bucket, **fields):
-    """The page that asks before a deletion for good, and its form."""
+    """The page that asks before a permanent deletion, and its form."""
     text = console.post(f"/buckets/{bucket}/deleted/ask", data=fields).text
     form = {}
     for name, value in re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', text):
@@ -183,14 +183,14 @@ def test_deletion_for_good_removes_only_what_the_question_counted(console, s3, b
     write(s3, bucket, "a/gone", "a/kept", "a/kept", "a/later")
     write(s3, bucket, "a/gone", "a/back", "b", deleted=True)
     text, form = question(console, bucket, folder="a/")
-    assert ("Delete 2 objects for good?" in text, "3 versions" in text) == (True, True)
+    assert ("Delete 2 objects permanently?" in text, "3 versions" in text) == (True, True)
     assert len(history(s3, bucket)) == 10
     # listings have whole seconds
     wait_for(lambda: datetime.now(UTC) >= datetime.fromisoformat(form["until"][0]) + timedelta(seconds=1))
     s3.delete_object(Bucket=bucket, Key="a/later")
     write(s3, bucket, "a/back")
     reply = console.post(f"/buckets/{bucket}/deleted/purge", data=form, follow_redirects=True)
-    assert "1 object was deleted for good." in reply.text
+    assert "1 object was deleted permanently." in reply.text
     assert history(s3, bucket) == [*["a/back"] * 3, *["a/kept"] * 2, *["a/later"] * 2, "b", "b"]
 
 
@@ -205,7 +205,7 @@ def test_locked_object_is_named_and_stays_deleted(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="locked", Body=b"", ObjectLockLegalHoldStatus="ON")
     write(s3, bucket, "locked", "free", deleted=True)
     reply = console.post(f"/buckets/{bucket}/deleted/purge", data=question(console, bucket, all="1")[1])
-    assert "1 object was deleted for good. 1 object was not. locked: " in reply.text
+    assert "1 object was deleted permanently. 1 object was not. locked: " in reply.text
     assert (current(s3, bucket), rows(console, bucket)) == ([], ["locked"])
 
 
@@ -213,6 +213,6 @@ def test_visitor_who_may_not_delete_versions_gets_no_buttons_and_changes_nothing
     write(s3, bucket, "a", deleted=True)
     console = sign_in_with({"List*": bucket, "DeleteObject": f"{bucket}/*"})
     text = console.get(f"/buckets/{bucket}/deleted").text
-    assert ('value="a"' in text, "Restore" in text, "for good" in text) == (True, False, False)
+    assert ('value="a"' in text, "Restore" in text, "permanently" in text) == (True, False, False)
     reply = console.post(f"/buckets/{bucket}/deleted", data={"key": "a"})
     assert (reply.status_code, current(s3, bucket)) == (403, [])

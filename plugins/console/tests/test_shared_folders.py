@@ -33,7 +33,7 @@ def test_first_page_and_sidebar_have_the_folder_under_the_user_name(sign_in_with
     assert re.search(r"<h1>Shared with user-\w+</h1>", page.text)
     assert "Browse, download, upload, delete" in page.text
     opened = user.get(folder)
-    assert (opened.status_code, f"{filled}/settings" in opened.text) == (200, False)
+    assert (opened.status_code, f"{filled}/settings" in opened.text) == (200, True)
 
 
 def test_breadcrumbs_link_only_to_folders_that_open(sign_in_with, console, filled):

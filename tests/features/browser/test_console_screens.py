@@ -73,7 +73,7 @@ SCREENS = {
     ),
     "versions": Screen(f"{PHOTOS}/versions?key=notes.txt", "button[name=version]"),
     "deleted objects": Screen(f"{PHOTOS}/deleted", "input[name=key]"),
-    "question before deletion for good": Screen(
+    "question before permanent deletion": Screen(
         f"{PHOTOS}/deleted", "dialog .question", "$('[name=key]').click(); $('[data-action=delete]').click()"
     ),
     "earlier time": Screen(PHOTOS + "/at?time={earlier}", ".list"),

@@ -60,11 +60,6 @@ async def allowed_actions(client: Client, bucket: str, prefix: str = "") -> froz
         return ALL
 
 
-def may_configure(allowed: frozenset[str]) -> bool:
-    """Whether one of these actions changes a setting of the bucket."""
-    return any("Bucket" in action or action.endswith("Configuration") for action in allowed)
-
-
 async def may_upload(client: Client, bucket: str, prefix: str) -> bool:
     """Whether the server confirms that the visitor may write to a folder."""
     try:

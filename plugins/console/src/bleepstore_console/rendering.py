@@ -15,7 +15,6 @@ from starlette.responses import HTMLResponse, Response, StreamingResponse
 from bleepstore_console.durations import duration, spell_out_durations
 from bleepstore_console.field_values import to_field
 from bleepstore_console.file_types import file_type
-from bleepstore_console.permissions import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 SECONDS_PER_DAY = 86_400
@@ -74,7 +73,7 @@ def _environment() -> jinja2.Environment:
     environment.filters.update(spell_out_durations=spell_out_durations)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
-    environment.globals.update(folders_and_objects=folders_and_objects, may_configure=may_configure)
+    environment.globals.update(folders_and_objects=folders_and_objects)
     return environment
 
 

@@ -1,4 +1,4 @@
-"""Finds deleted objects in listings of versions, restores them, and deletes them for good.
+"""Finds deleted objects in listings of versions, restores them, and deletes them permanently.
 
 An object counts as deleted if its latest version is a delete marker, and the bucket still has content of it.
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ManagingDelMarkers.html

@@ -1,4 +1,4 @@
-"""The deleted objects of a folder, and its folders that have some. They are restored, or deleted for good."""
+"""The deleted objects of a folder, and its folders that have some. Restores or purges them."""
 
 from __future__ import annotations
 
@@ -135,7 +135,7 @@ async def _restore(visitor: Visitor, selection: DeletedSelection, *, only_last: 
 
 
 async def ask_before_purge(visitor: Visitor) -> Response:
-    """Say how much would be deleted for good."""
+    """Say how much would be deleted permanently."""
     bucket, form = visitor.bucket, await visitor.large_form(MAX_CHOSEN)
     selection = _selection(form)
 
@@ -166,7 +166,7 @@ async def ask_before_purge(visitor: Visitor) -> Response:
 
 
 async def purge(visitor: Visitor) -> Response:
-    """Delete for good what the question has counted. Objects that were deleted after it are kept."""
+    """Delete permanently what the question has counted. Objects that were deleted after it are kept."""
     bucket, form = visitor.bucket, await visitor.large_form(MAX_CHOSEN)
     until = None
     with suppress(ValueError):
@@ -177,7 +177,7 @@ async def purge(visitor: Visitor) -> Response:
         [each for each in found if (each.markers[0].modified or until) <= until]
         async for found in deleted_among(visitor.client, bucket, *_selection(form))
     )
-    visitor.tell(await _change(visitor, batches, deleted_objects.purge, "deleted for good"))
+    visitor.tell(await _change(visitor, batches, deleted_objects.purge, "deleted permanently"))
     return RedirectResponse(address(f"/buckets/{bucket}/deleted", prefix=form.get("prefix", "")), 303)
 
 
