@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.types import ASGIApp
 
-from bleepstore_console import buckets, settings, static_files
+from bleepstore_console import buckets, connect, settings, static_files
 from bleepstore_console.backups import backup_files, backups_page
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.folders import archive, ask_before_deletion, folder, object_changes, search
@@ -41,6 +41,7 @@ from bleepstore_console.users import groups, user_keys, users
 SCREENS = (
     sign_in,
     buckets,
+    connect,
     folder,
     ask_before_deletion,
     search,

@@ -42,7 +42,7 @@ async def usage(visitor: Visitor) -> dict[str, dict[str, Any]]:
     """Size, quota and publicity of all buckets, by name; empty for those who may not call the admin API."""
     found: dict[str, dict[str, Any]] = {}
     after: str | None = ""
-    with suppress_error(403):
+    with suppress_error(403, 404):  # 404: without the plugin admin
         while visitor.server.is_bleepstore and after is not None:
             page = await visitor.client.admin("GET", "buckets", after=after or None)
             found.update((bucket["name"], bucket) for bucket in page["buckets"])

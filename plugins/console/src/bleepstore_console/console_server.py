@@ -50,6 +50,10 @@ class ConsoleServer(ABC):
     def endpoint(self, request: Request) -> str:
         """The address of the server for programs, and for links that are sent to others."""
 
+    @abstractmethod
+    def endpoint_note(self, request: Request) -> str:
+        """Why :meth:`endpoint` may not work for every client, with the setting to change; or else empty."""
+
     def address(self, request: Request) -> str:
         """The IP address of the visitor."""
         return request.client.host if request.client else ""
@@ -69,6 +73,7 @@ def is_local(endpoint: str) -> bool:
     if host == "localhost" or host.endswith(".localhost"):
         return True
     try:
-        return ipaddress.ip_address(host).is_loopback
+        address = ipaddress.ip_address(host)
     except ValueError:
         return False
+    return address.is_loopback or address.is_unspecified

@@ -14,7 +14,7 @@ from bleepstore.terminal import DONE, CommandFailed, print_result
 from starlette.requests import Request as VisitorRequest
 
 from bleepstore_console.application import create_console
-from bleepstore_console.console_server import ConsoleServer
+from bleepstore_console.console_server import ConsoleServer, is_local
 
 HOST = "127.0.0.1"
 PORT = 9001
@@ -87,3 +87,11 @@ class OtherServer(ConsoleServer):
     def endpoint(self, request: VisitorRequest) -> str:
         """The address that was given."""
         return self._transport.endpoint.rstrip("/")
+
+    def endpoint_note(self, request: VisitorRequest) -> str:
+        if is_local(self._transport.endpoint):
+            return (
+                "This address works only on the console's machine. The console does not know a public "
+                "address: if the server has one, pass it as --endpoint."
+            )
+        return ""

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from importlib.util import find_spec
 from typing import Any
-from urllib.parse import urlsplit
 
 from bleepstore.client import AsgiTransport, Client, Transport
 from bleepstore.client.hosts import TrustedProxies
 from bleepstore.exchange import Services
 from bleepstore.secret import Secret
-from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
+from bleepstore.settings import ANY_REGION, DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
 from starlette.requests import Request
 from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.allowance import in_allowance
 from bleepstore_console.application import create_console
 from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
+from bleepstore_console.own_endpoint import own_endpoint
 
 FORWARDED = ("forwarded", "via", "x-forwarded-for", "x-forwarded-proto", "x-real-ip")
 """Headers of proxies. The server decides whether it trusts them."""
@@ -34,7 +34,9 @@ class OwnServer(ConsoleServer):
         self._settings = services.settings
         self._serves_folder = services.objects.is_watched
         self._proxies = TrustedProxies(services.settings.server.trusted_proxies)
-        self.region = services.settings.server.region.partition(",")[0].strip() or "us-east-1"
+        region = services.settings.server.region.partition(",")[0].strip()
+        if region not in ("", ANY_REGION):
+            self.region = region
         self.disabled_features = services.disabled_features
         if not services.objects.keeps_versions:
             self.disabled_features |= NEED_VERSIONS
@@ -63,12 +65,10 @@ class OwnServer(ConsoleServer):
         return self._proxies.origin(super().address(request), "", dict(request.headers))[0]
 
     def endpoint(self, request: Request) -> str:
-        server = self._settings.server
-        if server.public_url:
-            return server.public_url.rstrip("/")
-        host = request.url.hostname or "127.0.0.1"
-        port = urlsplit(server.url).port  # server.port is 0 if the system chose it
-        return f"{request.url.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
+        return own_endpoint(self._settings.server, request).url
+
+    def endpoint_note(self, request: Request) -> str:
+        return own_endpoint(self._settings.server, request).note
 
     def default_keys(self) -> tuple[str, Secret] | None:
         auth = self._settings.auth

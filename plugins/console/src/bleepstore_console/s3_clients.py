@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from bleepstore.errors import S3Error
 from bleepstore.s3.error_replies import error_document
 from starlette.requests import Request
@@ -36,9 +34,7 @@ class RefuseS3Clients:
 
     def _refusal(self, request: Request) -> Response:
         message = "This is the port of the web console. Send S3 requests to the port of the S3 API"
-        with contextlib.suppress(ValueError):  # an invalid Host header
-            message += f": {self._server.endpoint(request)}"
-        error = S3Error("InvalidRequest", message)
+        error = S3Error("InvalidRequest", f"{message}: {self._server.endpoint(request)}")
         document = error_document(error, request.scope["path"], "", "")
         return Response(document, error.status, HEADERS, media_type="application/xml")
 

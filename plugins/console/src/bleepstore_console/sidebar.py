@@ -27,7 +27,7 @@ class SidebarLink(NamedTuple):
     feature: str = ""
     """The link is missing if this feature is disabled."""
     check: Callable[[Client], Awaitable[object]] | None = None
-    """A cheap call that needs the same right as the page. It is made once in a session, and decides alone."""
+    """A cheap call that needs the same permission as the page. It is made once in a session, and decides alone."""
     is_on_top: bool = False
     """Whether it stands above the buckets."""
 
@@ -114,7 +114,8 @@ async def may_open(place: SidebarLink, client: Client, notes: dict[str, object])
 
 
 async def _is_allowed(call: Awaitable[object]) -> bool:
-    with suppress_error(403):
+    # A server without the plugin admin answers 404, and one without the plugin iam 501.
+    with suppress_error(403, 404, 501):
         await call
         return True
     return False

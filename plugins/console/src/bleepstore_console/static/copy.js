@@ -1,10 +1,11 @@
-// Adds a button to each text that people paste elsewhere.
+// Adds a button to each text that people paste elsewhere. data-copy-name is for its tooltip.
 
 import { copyByButton } from "./clipboard.js";
 
-for (const text of document.querySelectorAll("main pre")) {
+for (const text of document.querySelectorAll("main :is(pre, code[data-copy-name])")) {
   const button = document.createElement("button");
   button.textContent = "Copy";
+  if (text.dataset.copyName) button.title = `Copy ${text.dataset.copyName}`;
   button.addEventListener("click", () => {
     getSelection().selectAllChildren(text); // shows what is copied
     copyByButton(button, text.textContent);

@@ -15,12 +15,7 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.notices import Undo
-from bleepstore_console.users.connection_lines import (
-    ALL_PERMISSIONS,
-    connection_lines,
-    cyberduck_profile,
-    next_commands,
-)
+from bleepstore_console.users.connection_lines import ALL_PERMISSIONS, cyberduck_profile, program_settings
 from bleepstore_console.users.named_rights import NamedRights, missing_buckets, missing_folders
 from bleepstore_console.users.user_list import Key, read_key
 from bleepstore_console.users.users_page import back_to, refuse
@@ -28,8 +23,6 @@ from bleepstore_console.visitor import Visitor, screen
 
 NEW_KEY = "new access key"
 """The note of a session with a :class:`NewKey` that was not shown yet."""
-PLACEHOLDER = "YOUR_SECRET_KEY"
-"""The settings of programs show this text instead of a chosen secret key."""
 
 
 @dataclass(frozen=True)
@@ -145,16 +138,9 @@ async def show_key(visitor: Visitor) -> Response:
     if not isinstance(new, NewKey):
         return await visitor.page("users/new_key.html", new=None)
     endpoint = visitor.server.endpoint(visitor.request)
-    programs = connection_lines(
-        endpoint, visitor.server.region, new.key.id, new.secret_key or PLACEHOLDER, new.own
-    )
-    return await visitor.page(
-        "users/new_key.html",
-        new=new,
-        programs=programs,
-        commands=next_commands(new.own),
-        placeholder=PLACEHOLDER,
-    )
+    region = visitor.server.region
+    programs = program_settings(endpoint, region, new.key.id, new.own, secret_key=new.secret_key)
+    return await visitor.page("users/new_key.html", new=new, programs=programs)
 
 
 async def cyberduck(visitor: Visitor) -> Response:
