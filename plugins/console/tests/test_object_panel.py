@@ -118,7 +118,7 @@ def test_old_version_is_shown_and_cannot_be_changed(panel, s3, bucket):
 
 def test_private_object_has_no_public_readers(panel, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
-    assert "Only people with a key that has the right to read it." in panel("k")
+    assert "Users with permission, and anyone with a share link." in panel("k")
 
 
 def test_policy_makes_only_its_objects_public(panel, s3, bucket):
@@ -127,7 +127,7 @@ def test_policy_makes_only_its_objects_public(panel, s3, bucket):
     set_policy(s3, bucket, {**PUBLIC_READ, "Resource": f"arn:aws:s3:::{bucket}/open/*"})
     public = "Anyone who has its address can read it: the bucket's policy allows that."
     assert public in panel("open/k")
-    assert "Only people with a key" in panel("k")
+    assert "Users with permission" in panel("k")
     block = {"RestrictPublicBuckets": True}
     s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
     assert "The bucket has a public policy, but blocks public access." in panel("open/k")

@@ -49,8 +49,8 @@ def test_public_read_is_turned_on_and_off_and_keeps_other_statements(s3, bucket,
         "Resource": f"arn:aws:s3:::{bucket}/x",
     }
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [other]}))
-    assert "Only people with rights can read" in page("policy")
-    assert "Everyone who knows the address" in save("readers", public="on")
+    assert "Users with permission" in page("policy")
+    assert "The policy lets anyone read objects" in save("readers", public="on")
     statements = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])["Statement"]
     assert [statement["Action"] for statement in statements] == ["s3:*", "s3:GetObject"]
     save("readers", public="off")
@@ -196,15 +196,15 @@ def test_public_rights_of_acl_and_block_are_named_and_removed(s3, bucket, page, 
         Bucket=bucket, OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerPreferred"}]}
     )
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
-    assert "lets everyone list the objects" in page("policy")
-    assert "lets everyone" not in save("readers", do="reset-acl")
+    assert "lets anyone list objects" in page("policy")
+    assert "lets anyone" not in save("readers", do="reset-acl")
     save("readers", public="on")
     s3.put_public_access_block(
         Bucket=bucket,
         PublicAccessBlockConfiguration={"RestrictPublicBuckets": True, "BlockPublicPolicy": False},
     )
-    assert "public access is blocked" in page("policy")
-    assert "Everyone who knows the address" in save("readers", do="unblock")
+    assert "the public access block overrides it" in page("policy")
+    assert "The policy lets anyone read objects" in save("readers", do="unblock")
 
 
 @pytest.mark.full

@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 from bleepstore.client import Client, Transport
 from bleepstore.client.move_checks import check_files
 from bleepstore.secret import Secret
+from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
 from starlette.requests import Request
 
 USER_AGENT = "BleepStore-Console"
@@ -65,6 +66,18 @@ class ConsoleServer(ABC):
     def default_keys(self) -> tuple[str, Secret] | None:
         """The documented key pair, if the server has it: on this machine, a click signs in."""
         return None
+
+    def access_caveats(self, access_key: str, secret_key: Secret) -> list[str]:
+        """Sentences about access that the settings of a bucket do not show. The keys are the visitor's."""
+        caveats = []
+        uses_default_keys = access_key == DEFAULT_ACCESS_KEY and secret_key.matches(DEFAULT_SECRET_KEY)
+        if uses_default_keys or self.default_keys():
+            caveats.append("This server has the default root credentials, which everyone knows.")
+        if not self.is_bleepstore:
+            caveats.append("Settings outside the bucket, such as an account's block, were not checked.")
+        elif self.disabled_features >= NEED_VERSIONS:
+            caveats.append("The folder or cloud storage behind this server has its own permissions.")
+        return caveats
 
 
 def is_local(endpoint: str) -> bool:

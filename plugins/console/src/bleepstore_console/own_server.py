@@ -33,6 +33,7 @@ class OwnServer(ConsoleServer):
         self._application = services.application
         self._settings = services.settings
         self._serves_folder = services.objects.is_watched
+        self._authorizers = services.authorizers
         self._proxies = TrustedProxies(services.settings.server.trusted_proxies)
         region = services.settings.server.region.partition(",")[0].strip()
         if region not in ("", ANY_REGION):
@@ -75,6 +76,15 @@ class OwnServer(ConsoleServer):
         if auth.access_key == DEFAULT_ACCESS_KEY and auth.secret_key.matches(DEFAULT_SECRET_KEY):
             return auth.access_key, auth.secret_key
         return None
+
+    def access_caveats(self, access_key: str, secret_key: Secret) -> list[str]:
+        caveats = super().access_caveats(access_key, secret_key)
+        if self._settings.server.lenient:
+            caveats.append("The server runs with --lenient: on its machine, unknown keys have root access.")
+        packages = {type(authorizer).__module__.partition(".")[0] for authorizer in self._authorizers}
+        if packages - {"bleepstore"}:
+            caveats.append("A plugin can allow or deny further requests.")
+        return caveats
 
 
 def own_server(services: Services) -> Any:

@@ -1,4 +1,4 @@
-"""The panel of one object, at the permission of its folder. With ``full=1`` its preview fills the window."""
+"""The panel of one object, to the right of its folder. With ``full=1`` its preview fills the window."""
 
 from __future__ import annotations
 
@@ -7,32 +7,20 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from bleepstore.client import Client, ClientError, Request
+from bleepstore.client import ClientError
 
 from bleepstore_console.allowance import gather
-from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.objects.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
 from bleepstore_console.objects.markdown_preview import with_html
-from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, read_grants, read_tags
+from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, read_tags
 from bleepstore_console.objects.object_query import object_format, object_query
+from bleepstore_console.objects.object_readers import who_can_read
 from bleepstore_console.objects.previews import preview
 from bleepstore_console.objects.share import PERIODS
-from bleepstore_console.sections.documents import (
-    EVERYONE,
-    POLICY_STATUS,
-    PUBLIC_ACCESS_BLOCK,
-    is_true,
-    read_element,
-    read_if_allowed,
-)
 from bleepstore_console.visitor import Visitor
 
 OF_OBJECT = ("version", "source", "sql", *FIELDS)
 """Parameters of the URL that apply only to the open object."""
-
-WITH_KEYS = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
-READS = ("READ", "FULL_CONTROL")
-PRIVATE = "Only people with a key that has the right to read it."
 
 
 @dataclass
@@ -75,7 +63,7 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
     shown, tags, readers = await gather(
         preview(client, bucket, found, version, choices),
         read_tags(client, bucket, key, version),
-        _who_can_read(client, bucket, key, version),
+        who_can_read(client, bucket, key, version),
     )
     if shown.is_markdown and not visitor.query.get("source"):
         shown = await with_html(visitor, bucket, key, shown)
@@ -105,55 +93,3 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         "view_address": lambda **changes: panel_address(visitor, bucket, **kept | changes),
         "change_address": lambda change: panel_address(visitor, bucket, f"/object/{change}"),
     }
-
-
-async def _who_can_read(client: Client, bucket: str, key: str, version: str | None = None) -> str:
-    """A sentence that says who can read the object.
-
-    If the ACL or the policy seem to make the object public, a request without signature finds out whether
-    it is: a policy can be about other objects, and Block Public Access can override both.
-    """
-    try:
-        (_, grants), policy = await gather(
-            read_grants(client, bucket, key, version), _has_public_policy(client, bucket)
-        )
-    except ClientError as error:
-        if error.status in (403, 404):
-            return "You may not see who can read it."
-        raise
-    groups = {name for _, name, permission in grants if permission in READS}
-    reasons = [
-        text for text, holds in (("its ACL", EVERYONE in groups), ("the bucket's policy", policy)) if holds
-    ]
-    if reasons and await _is_public(client, bucket, key, version):
-        allow = "allow" if len(reasons) > 1 else "allows"
-        return f"Anyone who has its address can read it: {' and '.join(reasons)} {allow} that."
-    if EVERYONE in groups or WITH_KEYS in groups:
-        if await _blocks(client, bucket, "IgnorePublicAcls"):
-            return f"{PRIVATE} Its ACL would allow more, but the bucket blocks public access."
-        if WITH_KEYS in groups:
-            return "Everyone with a key for this server can read it: its ACL allows that."
-    if policy and await _blocks(client, bucket, "RestrictPublicBuckets"):
-        return f"{PRIVATE} The bucket has a public policy, but blocks public access."
-    return PRIVATE
-
-
-async def _has_public_policy(client: Client, bucket: str) -> bool:
-    with suppress_error(404, 501):
-        return is_true(await read_element(client, bucket, POLICY_STATUS), "IsPublic")
-    return False
-
-
-async def _blocks(client: Client, bucket: str, setting: str) -> bool:
-    return is_true(await read_if_allowed(client, bucket, PUBLIC_ACCESS_BLOCK), setting)
-
-
-async def _is_public(client: Client, bucket: str, key: str, version: str | None) -> bool:
-    transport = client.transport
-    target = transport.root + quote(f"/{bucket}/{key}", safe="/-._~")
-    if version:
-        target += f"?versionId={quote(version, safe='')}"
-    headers = {"host": transport.host, "user-agent": client.user_agent}
-    reply = await transport.send(Request(method="HEAD", target=target, headers=headers))
-    async with reply:
-        return reply.status < 300

@@ -16,6 +16,10 @@ from bleepstore_console.visitor import Visitor, screen
 PERIODS = {seconds: duration(seconds) for seconds in (3600, 86_400, 604_800)}
 """Seconds for which a link can work. Signatures end after 7 days at the latest."""
 CLOCK_TOLERANCE = timedelta(minutes=1)
+REVOCATION = (
+    "It ends earlier if your key is disabled or loses its permission. A single link cannot be revoked."
+)
+LATEST = "If the object is replaced, the link opens the new content."
 
 
 async def share(visitor: Visitor) -> Response:
@@ -29,16 +33,37 @@ async def share(visitor: Visitor) -> Response:
     query = {"versionId": version} if version else None
     link = visitor.client.presign("GET", bucket, key, endpoint=endpoint, expires=seconds, query=query)
     until = datetime.now(UTC) + timedelta(seconds=seconds)
-    warning = _warning(endpoint, key)
+    warning = await _read_problem(visitor, key, version) or _warning(endpoint, key)
+    note = REVOCATION if version else f"{REVOCATION} {LATEST}"
     period = PERIODS[seconds]
     if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
-        until, period, warning = end, "", f"Your access key expires then. {warning}".strip()
+        until = end
+        period = ""
+        warning = f"Your access key expires then. {warning}".strip()
     if visitor.wants_data():
         times = {"until": until.isoformat(), "until_text": format_time(until)}
-        return JSONResponse({"link": link, **times, "warning": warning})
+        return JSONResponse({"link": link, **times, "warning": warning, "note": note})
     return await visitor.page(
-        "objects/share.html", bucket=bucket, key=key, link=link, until=until, warning=warning, period=period
+        "objects/share.html",
+        bucket=bucket,
+        key=key,
+        link=link,
+        until=until,
+        warning=warning,
+        period=period,
+        note=note,
     )
+
+
+async def _read_problem(visitor: Visitor, key: str, version: str | None) -> str:
+    """A warning if the visitor cannot read the object. A link has the permissions of its author."""
+    try:
+        await visitor.client.head_object(visitor.bucket, key, version or None)
+    except ClientError as error:
+        if error.code in SIGNED_OUT:
+            raise
+        return "The link does not work now: the object is missing, or you cannot read it."
+    return ""
 
 
 async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:

@@ -63,6 +63,11 @@ class AccessSettings:
     def ignores_public_acls(self) -> bool:
         return self.are_acls_disabled or "IgnorePublicAcls" in self.block
 
+    @property
+    def accepts_public_policy(self) -> bool:
+        """Whether a new public statement would be saved and have an effect."""
+        return "BlockPublicPolicy" not in self.block and "RestrictPublicBuckets" not in self.block
+
 
 async def read_settings(client: Client, bucket: str) -> AccessSettings:
     """Read all four settings. Raises ClientError only if the session has ended."""
@@ -109,7 +114,7 @@ def _grants(acl: Element | None) -> list[AclGrant]:
     owner = acl.findtext("Owner/ID", "")
     grants = []
     for grant in acl.iterfind("AccessControlList/Grant"):
-        grantee = grant.findtext("Grantee/URI") or grant.findtext("Grantee/ID", "")
+        grantee = grant.findtext("Grantee/URI") or grant.findtext("Grantee/ID") or ""
         if grantee != owner:
             grants.append(AclGrant(grantee, grant.findtext("Permission", "")))
     return grants

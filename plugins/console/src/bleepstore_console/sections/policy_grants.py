@@ -40,6 +40,20 @@ class PolicyGrants(NamedTuple):
     """The actions that statements allow to named accounts, users or services."""
     denied: frozenset[str] = frozenset()
     """The actions that are always denied to anonymous clients, even if an ACL grants them."""
+    statements: tuple[_Statement, ...] = ()
+
+    def may_be_public(self, action: str, bucket: str, key: str) -> bool:
+        """Whether anonymous clients have an action for one object, at least under some conditions."""
+        is_allowed = False
+        for statement in self.statements:
+            is_relevant = statement.includes_anonymous and action in statement.actions
+            if not is_relevant or not statement.resources.has(f"{ARN}{bucket}/{key}"):
+                continue
+            if statement.allows:
+                is_allowed = True
+            elif not statement.has_conditions:
+                return False
+        return is_allowed
 
 
 class _Statement(NamedTuple):
@@ -69,7 +83,7 @@ def read_grants(policy: str, bucket: str) -> PolicyGrants:
             continue
         for action, extent in _extents(allow, denies, all_objects).items():
             public[action] = max(extent, public.get(action, Extent.NONE))
-    return PolicyGrants(public, frozenset(named), _always_denied(denies, {all_objects}))
+    return PolicyGrants(public, frozenset(named), _always_denied(denies, {all_objects}), tuple(statements))
 
 
 def _extents(allow: _Statement, denies: list[_Statement], all_objects: str) -> dict[str, Extent]:
@@ -143,9 +157,9 @@ def _read_statement(item: Any, bucket: str) -> _Statement:
 
 def _elements(value: Any) -> dict[str, Any]:
     """A JSON object with its names in lower case, because MinIO's dialect accepts any case."""
-    if not isinstance(value, dict):
-        raise ValueError("a JSON object is expected")
-    return {name.lower(): element for name, element in value.items()}
+    if isinstance(value, dict):
+        return {name.lower(): element for name, element in value.items()}
+    raise ValueError("a JSON object is expected")
 
 
 def _texts(elements: dict[str, Any], name: str) -> tuple[list[str], bool]:

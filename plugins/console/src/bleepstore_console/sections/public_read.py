@@ -1,8 +1,7 @@
-"""Who can read: one statement of the bucket policy lets everyone read the objects, but not list them.
+"""The tab *Policy*: who has access to the bucket, and buttons that open or close it.
 
-The policy can have other public statements, the ACL can give everyone permissions as well, and a public
-access block can take the effect from both. The section names what it finds, and can remove the ACL's
-permissions and the block.
+*Public reading* is one statement of the bucket policy, which lets everyone read the objects. Other
+statements, ACLs and the public access block also count. So each message says who can read now.
 """
 
 from __future__ import annotations
@@ -13,68 +12,55 @@ from typing import Any, NamedTuple
 from bleepstore.client import Client
 from starlette.datastructures import FormData
 
+from bleepstore_console.sections import bucket_access
+from bleepstore_console.sections.access_settings import ALL_ACCOUNTS, BLOCK_FLAGS
 from bleepstore_console.sections.documents import (
     ACL,
     EVERYONE,
     POLICY,
-    POLICY_STATUS,
     PUBLIC_ACCESS_BLOCK,
-    is_true,
+    new_element,
     read_if_allowed,
     read_text,
+    write_element,
     write_text,
     xml_text,
 )
 from bleepstore_console.sections.form_values import invalid, text
 
 READ = "s3:GetObject"
-ACL_PERMISSIONS = {
-    "READ": "list the objects",
-    "WRITE": "upload and delete objects",
-    "READ_ACP": "read the ACL",
-    "WRITE_ACP": "change the ACL",
-    "FULL_CONTROL": "list, upload and delete objects, and change the ACL",
-}
 
 
 class Readers(NamedTuple):
     """The state of the section."""
 
-    is_public: bool
-    """Whether the policy lets everyone read all objects."""
-    has_other_public_permissions: bool
-    """Whether other statements of the policy give everyone permissions."""
-    acl_permissions: list[str]
-    """What the ACL of the bucket lets everyone do, in words."""
-    is_blocked: bool
-    """Whether a public access block takes the effect from public policies."""
+    access: bucket_access.BucketAccess
     policy: str
+    has_public_reading: bool
+    has_public_acl: bool
+    block_effects: list[str]
+    is_block_known: bool
+    is_block_complete: bool
 
 
 async def read(client: Client, bucket: str) -> Readers:
     """Read the policy, the ACL and the public access block."""
     policy = await read_text(client, bucket, POLICY)
-    is_public = any(is_public_read(statement, bucket) for statement in _statements(policy))
-    status, block, acl = [
-        await read_if_allowed(client, bucket, document)
-        for document in (POLICY_STATUS, PUBLIC_ACCESS_BLOCK, ACL)
-    ]
-    permissions = [
-        ACL_PERMISSIONS.get(grant.findtext("Permission") or "", "")
-        for grant in ([] if acl is None else acl.iterfind("AccessControlList/Grant"))
-        if grant.findtext("Grantee/URI") == EVERYONE
-    ]
+    access = await bucket_access.read(client, bucket)
+    settings = access.settings
     return Readers(
-        is_public=is_public,
-        has_other_public_permissions=not is_public and is_true(status, "IsPublic"),
-        acl_permissions=[] if is_true(block, "IgnorePublicAcls") else permissions,
-        is_blocked=is_true(block, "RestrictPublicBuckets"),
+        access=access,
         policy=policy,
+        has_public_reading=any(is_public_read(statement, bucket) for statement in _statements(policy)),
+        has_public_acl=any(grant.grantee in (EVERYONE, ALL_ACCOUNTS) for grant in settings.acl),
+        block_effects=[BLOCK_FLAGS[flag] for flag in settings.block],
+        is_block_known="public access block" not in settings.unread,
+        is_block_complete=len(settings.block) == len(BLOCK_FLAGS),
     )
 
 
 async def stored(client: Client, bucket: str) -> str:
-    """The policy, and the two documents that buttons of the section remove."""
+    """The policy, and the two documents that buttons of the section change."""
     others = [await read_if_allowed(client, bucket, document) for document in (PUBLIC_ACCESS_BLOCK, ACL)]
     return await read_text(client, bucket, POLICY) + "".join(
         xml_text(root) for root in others if root is not None
@@ -82,23 +68,45 @@ async def stored(client: Client, bucket: str) -> str:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """Add or remove the statement, or remove the block or the ACL. Other statements stay."""
-    if text(form, "do") == "unblock":
-        await write_text(client, bucket, PUBLIC_ACCESS_BLOCK, "")
-        return "Removed the public access block."
-    if text(form, "do") == "reset-acl":
-        await (await client.request("PUT", f"/{bucket}", {"acl": ""}, {"x-amz-acl": "private"})).read()
-        return "Reset the ACL of the bucket to private."
+    """Apply a button, and report its real effect."""
+    done = await _apply(client, bucket, form)
+    access = await bucket_access.read(client, bucket)
+    message = f"{done} Who can read: {access.readers.text}."
+    if access.writers.level == "public":
+        message += f" Who can write: {access.writers.text}."
+    return message
+
+
+async def _apply(client: Client, bucket: str, form: FormData) -> str:
+    match text(form, "do"):
+        case "block":
+            flags = [new_element(flag, "true") for flag in BLOCK_FLAGS]
+            block = new_element("PublicAccessBlockConfiguration", *flags)
+            await write_element(client, bucket, PUBLIC_ACCESS_BLOCK, block)
+            return "Turned on the public access block."
+        case "unblock":
+            await write_text(client, bucket, PUBLIC_ACCESS_BLOCK, "")
+            return "Removed the public access block."
+        case "reset-acl":
+            reply = await client.request("PUT", f"/{bucket}", {"acl": ""}, {"x-amz-acl": "private"})
+            await reply.read()
+            return "Reset the bucket's ACL."
+        case _:
+            await _set_public_reading(client, bucket, is_on=text(form, "public") == "on")
+            return "Changed the policy."
+
+
+async def _set_public_reading(client: Client, bucket: str, *, is_on: bool) -> None:
+    """Add or remove the statement. Other statements stay."""
     current = await read_text(client, bucket, POLICY)
     policy: dict[str, Any] = json.loads(current) if current else {"Version": "2012-10-17"}
     kept = [statement for statement in _statements(current) if not is_public_read(statement, bucket)]
-    if text(form, "public") == "on":
+    if is_on:
         resource = f"arn:aws:s3:::{bucket}/*"
         statement = {"Effect": "Allow", "Principal": "*", "Action": READ, "Resource": resource}
         kept.append({"Sid": _free_sid(kept), **statement})
-    policy["Statement"] = kept
+    policy[_statement_element(policy)] = kept
     await write_text(client, bucket, POLICY, json.dumps(policy) if kept else "")
-    return "Everyone can now read the objects." if text(form, "public") == "on" else "Removed public reading."
 
 
 def is_public_read(statement: dict[str, Any], bucket: str) -> bool:
@@ -116,10 +124,16 @@ def _statements(policy: str) -> list[dict[str, Any]]:
     if not policy:
         return []
     try:
-        statements = json.loads(policy).get("Statement", [])
+        root = json.loads(policy)
+        statements = root.get(_statement_element(root)) or []
     except (ValueError, AttributeError):
         raise invalid("The policy of the bucket is not a JSON object.") from None
     return [statements] if isinstance(statements, dict) else list(statements)
+
+
+def _statement_element(policy: dict[str, Any]) -> str:
+    """The name of the element ``Statement``, which can have any case in MinIO's dialect."""
+    return next((name for name in policy if name.lower() == "statement"), "Statement")
 
 
 def _free_sid(statements: list[dict[str, Any]]) -> str:

@@ -5,7 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketWebsite.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 from urllib.parse import urlsplit
 from xml.etree.ElementTree import Element
 
@@ -15,6 +15,8 @@ from starlette.datastructures import FormData
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.console_server import is_local
 from bleepstore_console.sections import public_read
+from bleepstore_console.sections.access_settings import AccessSettings, read_settings
+from bleepstore_console.sections.bucket_access import READ, public_extent
 from bleepstore_console.sections.documents import (
     WEBSITE,
     child,
@@ -25,6 +27,9 @@ from bleepstore_console.sections.documents import (
     write_text,
 )
 from bleepstore_console.sections.form_values import invalid, key_part, text
+from bleepstore_console.sections.policy_grants import Extent
+
+Visibility = Literal["unknown", "public", "partly public", "by ACL", "blocked", "private"]
 
 
 class Website(NamedTuple):
@@ -37,8 +42,10 @@ class Website(NamedTuple):
     """The host to which all requests are redirected. Such a website has no documents."""
     routing_rules: int
     lacks_index: bool
-    readers: public_read.Readers | None
-    """``None``: the visitor may not read the policy."""
+    visibility: Visibility
+    """Which objects anonymous clients can read."""
+    can_publish: bool
+    """Whether a statement for public reading is missing, and would have an effect."""
 
 
 class Link(NamedTuple):
@@ -48,9 +55,7 @@ class Link(NamedTuple):
 
 
 async def read(client: Client, bucket: str) -> Website:
-    root, readers = await read_element(client, bucket, WEBSITE), None
-    with suppress_error(400, 403, 405, 501):
-        readers = await public_read.read(client, bucket)
+    root = await read_element(client, bucket, WEBSITE)
     paths = ("IndexDocument/Suffix", "ErrorDocument/Key", "RedirectAllRequestsTo/HostName")
     index, error, redirect = ("".join(texts(root, path)) for path in paths)
     lacks_index = False
@@ -59,7 +64,23 @@ async def read(client: Client, bucket: str) -> Website:
             page = await client.list_objects(bucket, prefix=index, limit=1)
             lacks_index = [entry.key for entry in page.objects] != [index]
     rules = len(texts(root, "RoutingRules/RoutingRule"))
-    return Website(root is not None, index, error, redirect, rules, lacks_index, readers)
+    settings = await read_settings(client, bucket)
+    visibility = _visibility(settings)
+    can_publish = visibility in ("by ACL", "private") and settings.accepts_public_policy
+    return Website(root is not None, index, error, redirect, rules, lacks_index, visibility, can_publish)
+
+
+def _visibility(settings: AccessSettings) -> Visibility:
+    if "policy" in settings.unread:
+        return "unknown"
+    extent = public_extent(settings, {"s3:getobject"})
+    if extent is Extent.ALL:
+        return "public"
+    if public_extent(settings, READ.actions) is not Extent.NONE:
+        return "partly public"
+    if not settings.ignores_public_acls:
+        return "by ACL"
+    return "private" if settings.accepts_public_policy else "blocked"
 
 
 async def links(client: Client, bucket: str, endpoint: str) -> list[Link]:
@@ -78,7 +99,7 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
     """Apply the button: ``off``, ``public``, or one that sets the documents. Routing rules stay."""
     if text(form, "do") == "off":
         await write_text(client, bucket, WEBSITE, "")
-        return "Turned the website off. The policy of the bucket is unchanged."
+        return "Turned the website off. Public objects stay readable through the S3 API."
     if text(form, "do") == "public":
         return await public_read.change(client, bucket, FormData(public="on"))
     stored = await read_element(client, bucket, WEBSITE)

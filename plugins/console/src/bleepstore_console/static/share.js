@@ -19,7 +19,7 @@ form?.addEventListener("submit", async (event) => {
     const field = element("input", { className: "link", readOnly: true, value: answer.link, ariaLabel: "Link" });
     const text = element("p"), until = element("p", { className: "hint" });
     until.textContent = `It works until ${answer.until_text}. ${answer.warning}`;
-    show(text, field, until);
+    show(text, field, until, element("p", { className: "hint", textContent: answer.note }));
     const isCopied = await copy(answer.link);
     text.textContent = isCopied ? "The link is copied." : "Copy the link:";
     tell(isCopied ? "Created the link and copied it." : "Created the link.");
