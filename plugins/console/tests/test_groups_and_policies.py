@@ -76,7 +76,7 @@ def test_groups_and_policies_of_configuration_are_read_only(tmp_path, sign_in):
         console = sign_in(of=server.start())
         page = console.get("/users/groups?group=staff").text
         assert "is in the configuration" in page
-        assert not any(text in page for text in ("Add rights", "Delete group", "Remove"))
+        assert not any(text in page for text in ("Add permissions", "Delete group", "Remove"))
         assert (
             console.post("/users/groups/delete", data={"group": "staff", "typed": "staff"}).status_code == 400
         )
@@ -119,7 +119,7 @@ def test_draft_of_bucket_policy_is_explained_then_saved_and_deleted(console, s3,
     draft = document_in(send(console, path, "example", "", example="public", example_place=f"{bucket}/open"))
     question = {"who": "anonymous", "action": "s3:GetObject", "resource": f"{bucket}/open/a"}
     assert "Statement 1 of the bucket policy allows" in send(console, path, "", draft, **question).text
-    assert "No, a visitor without a key may not" in console.get("/users/policies", params=question).text
+    assert "No, an anonymous client may not" in console.get("/users/policies", params=question).text
     assert send(console, path, "save", draft).status_code == 303
     assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == draft
     assert "No, " in send(console, path, "", "", **question).text
@@ -236,7 +236,15 @@ def test_pages_offer_only_the_changes_that_the_visitor_may_make(console, sign_in
     iam.add_user_to_group(GroupName=name, UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=document)
     iam.create_access_key(UserName=name)
-    changes = {"Add rights", "Delete group", "Delete the policy", "Delete user", "Disable", "Remove", "Save"}
+    changes = {
+        "Add permissions",
+        "Delete group",
+        "Delete the policy",
+        "Delete user",
+        "Disable",
+        "Remove",
+        "Save",
+    }
     changes |= {"New group", "New key", "New policy", "New user"}
     assert buttons(console) >= changes
 

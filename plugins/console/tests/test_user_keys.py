@@ -144,7 +144,7 @@ def test_user_that_cannot_be_deleted_after_a_refusal_is_reported(iam, sign_in, a
         ({"expires": "soon"}, "must be a time"),
         ({"policy": "</textarea>{"}, "The policy is invalid"),
         ({"policy": "{}", "key_rights": "read-only"}, "not both"),
-        ({"key_bucket": "lake/raw/"}, "Select the rights that the key has in lake/raw/"),
+        ({"key_bucket": "lake/raw/"}, "Select the permissions that the key has in lake/raw/"),
         ({"key_bucket": "No!", "key_rights": "read-only"}, "is not the name of a bucket"),
     ],
 )

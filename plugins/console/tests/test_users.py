@@ -111,7 +111,7 @@ def test_right_that_is_removed_ends_at_once(console, server, s3, bucket, name):
     user.list_objects_v2(Bucket=bucket)
     page = console.get(f"/users?user={name}").text
     form = dict(
-        re.findall(r'name="(user|action|parameter|value)" value="([^"]*)"', page.split("<h3>Rights")[1])
+        re.findall(r'name="(user|action|parameter|value)" value="([^"]*)"', page.split("<h3>Permissions")[1])
     )
     assert console.post("/users/rights", data=form).status_code == 303
     with pytest.raises(ClientError, match="AccessDenied"):

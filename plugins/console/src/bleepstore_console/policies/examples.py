@@ -72,18 +72,20 @@ _OUTSIDE = {"NotIpAddress": {"aws:SourceIp": ["192.168.0.0/16", "127.0.0.0/8"]}}
 FOR_USERS = {
     "read": Example("Read", lambda place: statements("read-only", place)),
     "write": Example("Read, write and delete", lambda place: statements("read-write", place)),
-    "upload": Example("Upload only", lambda place: statements("write-only", place)),
+    "upload": Example("Upload and replace only", lambda place: statements("write-only", place)),
     "home": Example("A folder for each user", _home_folders),
-    "keep": Example("Deny deleting", lambda place: _deny(_DELETE, _objects(place))),
+    "keep": Example("Deny delete requests", lambda place: _deny(_DELETE, _objects(place))),
     "hide": Example("Deny everything", lambda place: _deny("s3:*", _everything(place))),
-    "network": Example("Deny other networks", _only(_OUTSIDE)),
+    "network": Example("Deny objects to other networks", _only(_OUTSIDE)),
     "jobs": Example("Run jobs", _jobs),
 }
 FOR_BUCKETS = {
     "public": Example("Everyone may read objects", _public),
-    "keep": Example("Deny deleting", lambda place: _deny(_DELETE, _objects(place), Principal="*")),
-    "https": Example("Deny plain HTTP", _only({"Bool": {"aws:SecureTransport": "false"}}, Principal="*")),
-    "network": Example("Deny other networks", _only(_OUTSIDE, Principal="*")),
+    "keep": Example("Deny delete requests", lambda place: _deny(_DELETE, _objects(place), Principal="*")),
+    "https": Example(
+        "Deny objects over plain HTTP", _only({"Bool": {"aws:SecureTransport": "false"}}, Principal="*")
+    ),
+    "network": Example("Deny objects to other networks", _only(_OUTSIDE, Principal="*")),
 }
 
 

@@ -63,6 +63,8 @@ class Answer(NamedTuple):
     note: str = ""
     line: int = 0
     """The line of the deciding statement, if it is in the draft."""
+    scope: str = ""
+    """A warning if the question looks wider than the one request that was checked."""
 
 
 async def may_ask(visitor: Visitor) -> bool:
@@ -100,11 +102,20 @@ async def explain(
     )
     is_allowed = result.findtext(".//{*}EvalDecision") == "allowed"
     rule = result.findtext(".//{*}SourcePolicyId", "")
-    person = "a visitor without a key" if who == ANONYMOUS and user is None else who
+    person = "an anonymous client" if who == ANONYMOUS and user is None else who
     verdict = f"Yes, {person} may" if is_allowed else f"No, {person} may not"
     verdict += f" do {action}{f' on {resource}' if resource else ''}."
     line = _deciding_line(draft, rule) if draft and parameters else 0
-    return Answer(is_allowed, verdict, f"{rule[:1].upper()}{rule[1:]}.", note, line)
+    return Answer(is_allowed, verdict, f"{rule[:1].upper()}{rule[1:]}.", note, line, _scope(action, resource))
+
+
+def _scope(action: str, resource: str) -> str:
+    if resource in ("", "*"):
+        is_about_buckets = action.startswith("s3:") and action != "s3:ListAllMyBuckets"
+        return "The answer can differ for a single bucket or object." if is_about_buckets else ""
+    if "*" in resource or resource.endswith("/"):
+        return "Only this exact name was checked. The answer can differ for the names that it covers."
+    return ""
 
 
 async def _arn_of(visitor: Visitor, who: str) -> str:
@@ -145,8 +156,11 @@ def _with_draft(
             )
         if group.is_disabled:
             return {}, "The group is disabled. The answer uses the saved policies."
-    rights = [*user.rights, *(right for group in groups for right in group.rights)]
-    has_it = bool(place.arn) and place.arn in (user.boundary_arn, *(right.value for right in rights))
+    permissions = [*user.permissions, *(permission for group in groups for permission in group.permissions)]
+    has_it = bool(place.arn) and place.arn in (
+        user.boundary_arn,
+        *(permission.value for permission in permissions),
+    )
     if place.kind == "managed" and not has_it:
         used = f"{user.name} does not have this policy yet. The answer assumes that you add it."
     return {"PolicyInputList.member.1": document, "ReplacedPolicy": place.origin}, used

@@ -129,7 +129,7 @@ async def _save(visitor: Visitor, editor: Editor) -> Response:
         raise ValueError("the text is empty. Add an example to begin with")
     await _check_unchanged(visitor, editor)
     place = await place.save(visitor.client, for_saving(editor.text))
-    hint = " Add it to the rights of a user or a group." if editor.place.is_new and place.arn else ""
+    hint = " Add it to the permissions of a user or a group." if editor.place.is_new and place.arn else ""
     visitor.tell(f"Saved {_title(place)}.{hint}")
     return RedirectResponse(place.address(saved="1"), 303)
 

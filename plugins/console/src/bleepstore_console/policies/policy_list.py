@@ -19,8 +19,8 @@ async def show(visitor: Visitor) -> Response:
     with suppress_error(403):
         listed = visitor.client.iam_members("ListPolicies", "Policies", Scope="AWS")
         built_in = [ManagedPolicy.of(each) async for each in listed]
-    holders = [("user", user.name, user.rights) for user in account.users]
-    holders += [("group", group.name, group.rights) for group in account.groups]
+    holders = [("user", user.name, user.permissions) for user in account.users]
+    holders += [("group", group.name, group.permissions) for group in account.groups]
     question = Question.of(visitor.query)
     answer = None
     cause = ""
@@ -33,12 +33,12 @@ async def show(visitor: Visitor) -> Response:
         account=account,
         built_in=built_in,
         holders=account.holders(),
-        # Rights such as "read-only in lake" are policies too. The pages of users and groups show them.
+        # Permissions such as "read-only in lake" are policies too. The pages of users and groups show them.
         inline=[
-            PolicyPlace(kind, name, right.value)
-            for kind, name, rights in holders
-            for right in rights
-            if right.is_inline and not right.named
+            PolicyPlace(kind, name, permission.value)
+            for kind, name, permissions in holders
+            for permission in permissions
+            if permission.is_inline and not permission.named
         ],
         may=await iam_permissions(visitor),
         may_ask=await may_ask(visitor),

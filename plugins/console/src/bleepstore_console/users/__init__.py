@@ -1,5 +1,5 @@
-"""Users, their rights and their keys.
+"""Users, their permissions and their keys.
 
-*Rights* is the word of these pages and of the option ``--rights`` for the permissions that a user or a group
-is given: named ones such as ``read-only``, policies, and memberships in groups.
+On these pages, a *permission* is a named one such as ``read-only``, a policy, or a membership in a group.
+Routes and form fields have the published name ``rights``.
 """

@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element
 from bleepstore.client import Client
 from bleepstore.client.pages import in_turns
 
-from bleepstore_console.users.user_list import Right, User, read_rights, read_user
+from bleepstore_console.users.user_list import Permission, User, read_permissions, read_user
 
 _KINDS = {"Filter.member.1": "User", "Filter.member.2": "Group", "Filter.member.3": "LocalManagedPolicy"}
 
@@ -20,7 +20,7 @@ _KINDS = {"Filter.member.1": "User", "Filter.member.2": "Group", "Filter.member.
 class Group:
     name: str
     arn: str
-    rights: tuple[Right, ...]
+    permissions: tuple[Permission, ...]
     is_configured: bool
     is_disabled: bool
 
@@ -64,10 +64,13 @@ class AccountDetails:
     def holders(self) -> dict[str, list[str]]:
         """The holders of each managed policy in use, by ARN: ``user alice``, ``group editors``."""
         holders: dict[str, list[str]] = {}
-        rights = [(f"user {user.name}", user.rights) for user in self.users]
-        for holder, given in [*rights, *((f"group {group.name}", group.rights) for group in self.groups)]:
-            for right in filter(lambda right: right.is_managed, given):
-                holders.setdefault(right.value, []).append(holder)
+        permissions = [(f"user {user.name}", user.permissions) for user in self.users]
+        for holder, given in [
+            *permissions,
+            *((f"group {group.name}", group.permissions) for group in self.groups),
+        ]:
+            for permission in filter(lambda permission: permission.is_managed, given):
+                holders.setdefault(permission.value, []).append(holder)
         for user in filter(lambda user: user.boundary_arn, self.users):
             holders.setdefault(user.boundary_arn, []).append(f"user {user.name} as its boundary")
         return holders
@@ -94,7 +97,7 @@ def _group(detail: Element) -> Group:
     return Group(
         name=detail.findtext("{*}GroupName", ""),
         arn=detail.findtext("{*}Arn", ""),
-        rights=tuple(read_rights(detail, "Group")),
+        permissions=tuple(read_permissions(detail, "Group")),
         is_configured=detail.findtext("{*}Configured") == "true",
         is_disabled=detail.findtext("{*}Disabled") == "true",
     )

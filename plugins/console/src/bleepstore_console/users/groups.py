@@ -1,4 +1,4 @@
-"""The page of groups, and its forms: a new group, members, rights and deletion."""
+"""The page of groups, and its forms: a new group, members, permissions and deletion."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.notices import Undo
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import Group, read_account
-from bleepstore_console.users.grants import add_rights, removed_rights
+from bleepstore_console.users.grants import OTHERS_APPLY, add_permissions, removed_permissions
 from bleepstore_console.users.iam_permissions import has_limited_key, iam_permissions
-from bleepstore_console.users.named_rights import missing_buckets, missing_folders
+from bleepstore_console.users.named_permissions import missing_buckets, missing_folders
 from bleepstore_console.users.users_page import Refusal, back_to, refusal_of, refuse, sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
 PAGE = "/users/groups"
 REMOVALS = {"DetachGroupPolicy": "PolicyArn", "DeleteGroupPolicy": "PolicyName"}
-"""Actions that take a right away, each with the parameter that names it."""
+"""Actions that take a permission away, each with the parameter that names it."""
 
 
 async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     """All groups, with the panel of one."""
     refusal, account = refusal or Refusal(), await read_account(visitor.client)
     group = account.group(refusal.typed.get("group") or visitor.query.get("group"))
-    named = [each for right in (group.rights if group else ()) for each in right.named]
+    named = [each for permission in (group.permissions if group else ()) for each in permission.named]
     may_any = await iam_permissions(visitor)
     may = may_any if group is None else await iam_permissions(visitor, group.arn)
     is_editable = group is not None and not group.is_configured
@@ -43,7 +43,7 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
         account=account,
         members=account.members(),
         group=group,
-        rights=RIGHTS,
+        permission_names=RIGHTS,
         may=may,
         forms=forms,
         is_limited=await has_limited_key(visitor),
@@ -84,8 +84,8 @@ async def change_member(visitor: Visitor) -> Response:
     return back_to(user) if form.get("from") == "user" else _back_to(name)
 
 
-async def change_rights(visitor: Visitor) -> Response:
-    """Give a group more rights, or take one away."""
+async def change_permissions(visitor: Visitor) -> Response:
+    """Give a group more permissions, or take one away."""
     form = await visitor.form()
     name = form.get("group", "")
     action = form.get("action", "")
@@ -94,9 +94,9 @@ async def change_rights(visitor: Visitor) -> Response:
         await _check_editable(visitor, name)
         if action in REMOVALS:
             await visitor.client.iam(action, GroupName=name, **{REMOVALS[action]: value})
-            visitor.tell(f"Removed {removed_rights(value)} from {name}.")
+            visitor.tell(f"Removed {removed_permissions(value)} from {name}. {OTHERS_APPLY}")
         else:
-            visitor.tell(f"Gave {name} {await add_rights(visitor.client, 'Group', name, form)}.")
+            visitor.tell(f"Gave {name} {await add_permissions(visitor.client, 'Group', name, form)}.")
     except (ClientError, ValueError) as error:
         place = "panel" if action in REMOVALS else "rights"
         return await show(visitor, refusal_of(place, form, "Nothing was changed", error))
@@ -129,11 +129,13 @@ async def _delete(visitor: Visitor, group: Group, members: Mapping[str, list[str
     try:
         for user in members[group.name]:
             await client.iam("RemoveUserFromGroup", UserName=user, GroupName=group.name)
-        for right in group.rights:
-            await client.iam(right.action, GroupName=group.name, **{REMOVALS[right.action]: right.value})
+        for permission in group.permissions:
+            await client.iam(
+                permission.action, GroupName=group.name, **{REMOVALS[permission.action]: permission.value}
+            )
         await client.iam("DeleteGroup", GroupName=group.name)
     except ClientError as error:
-        raise ValueError(f"{sentence_of(error)} Its remaining members and rights are below") from error
+        raise ValueError(f"{sentence_of(error)} Its remaining members and permissions are below") from error
 
 
 async def _check_editable(visitor: Visitor, name: str) -> None:
@@ -153,6 +155,6 @@ routes = [
     screen(PAGE, show),
     screen(PAGE, add, methods=["POST"]),
     screen(f"{PAGE}/members", change_member, methods=["POST"]),
-    screen(f"{PAGE}/rights", change_rights, methods=["POST"]),
+    screen(f"{PAGE}/rights", change_permissions, methods=["POST"]),
     screen(f"{PAGE}/delete", delete, methods=["POST"]),
 ]

@@ -16,7 +16,7 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.notices import Undo
 from bleepstore_console.users.connection_lines import ALL_PERMISSIONS, cyberduck_profile, program_settings
-from bleepstore_console.users.named_rights import NamedRights, missing_buckets, missing_folders
+from bleepstore_console.users.named_permissions import NamedPermissions, missing_buckets, missing_folders
 from bleepstore_console.users.user_list import Key, read_key
 from bleepstore_console.users.users_page import back_to, refuse
 from bleepstore_console.visitor import Visitor, screen
@@ -39,18 +39,18 @@ class NewKey:
 
 def key_options(form: Mapping[str, str]) -> dict[str, str]:
     """The parameters of AddAccessKey for the fields that are not empty. Raises ValueError."""
-    rights = form.get("key_rights", "")
+    permissions = form.get("key_rights", "")
     place = form.get("key_bucket", "").strip()
     document = form.get("policy", "").strip()
-    if rights and document:
-        raise ValueError("select rights or enter a policy document, not both")
-    if place and not rights:
-        raise ValueError(f"select the rights that the key has in {place}")
+    if permissions and document:
+        raise ValueError("select permissions or enter a policy document, not both")
+    if place and not permissions:
+        raise ValueError(f"select the permissions that the key has in {place}")
     options = {
         "AccessKeyId": form.get("access_key", "").strip(),
         "SecretAccessKey": form.get("secret_key", ""),
         "Expiration": _expiration(form.get("expires", "").strip()),
-        "PolicyDocument": NamedRights(rights, place).policy() if rights else document,
+        "PolicyDocument": NamedPermissions(permissions, place).policy() if permissions else document,
     }
     return {name: text for name, text in options.items() if text}
 
@@ -78,11 +78,14 @@ async def show_next(
     visitor: Visitor,
     created: Element,
     form: Mapping[str, str],
-    granted: NamedRights | None = None,
+    granted: NamedPermissions | None = None,
     *,
     has_no_rights: bool = False,
 ) -> Response:
-    """Redirect to the page of a new key. The secret is in no URL. ``granted``: the rights of a new user."""
+    """Redirect to the page of a new key. The secret is in no URL.
+
+    ``granted``: the permissions of a new user.
+    """
     element = next(created.iterfind("{*}AccessKey"))
     key = read_key(element)
     generated = element.findtext("{*}SecretAccessKey") or ""

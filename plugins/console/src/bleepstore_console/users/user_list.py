@@ -1,4 +1,4 @@
-"""Reads users, their rights and their keys by AWS's IAM API."""
+"""Reads users, their permissions and their keys by AWS's IAM API."""
 
 from __future__ import annotations
 
@@ -14,12 +14,14 @@ from urllib.parse import unquote
 from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client
+from bleepstore.client.rights import RIGHTS, granted_rights
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.users.named_rights import NamedRights, rights_of_policy
+from bleepstore_console.users.named_permissions import NamedPermissions, permissions_of_policy
 
 CONFIGURED = "/configuration/"
 """Path of the users that are accounts in the configuration. IAM cannot change them."""
+BUILT_IN = "arn:aws:iam::aws:policy/"
 MAX_KEYS = 100
 """Access keys that a user can have."""
 REPORTED_KEYS = 2
@@ -27,14 +29,14 @@ REPORTED_KEYS = 2
 
 
 @dataclass(frozen=True)
-class Right:
+class Permission:
     """A policy of a user or a group, or a group of a user."""
 
     text: str
     action: str
     """The IAM action that takes it away."""
     value: str
-    named: tuple[NamedRights, ...] = ()
+    named: tuple[NamedPermissions, ...] = ()
 
     @property
     def is_managed(self) -> bool:
@@ -54,7 +56,7 @@ class Key:
     created: datetime | None
     expires: datetime | None
     policy: str
-    """The document that narrows the rights of the user; empty if there is none."""
+    """The document that narrows the permissions of the user; empty if there is none."""
     used: datetime | None = None
     """The day of the last use; ``None``: never, or unknown."""
     is_configured: bool = False
@@ -65,8 +67,8 @@ class Key:
         return self.expires is not None and self.expires <= datetime.now(UTC)
 
     @cached_property
-    def named(self) -> tuple[NamedRights, ...]:
-        return rights_of_policy(self.policy)
+    def named(self) -> tuple[NamedPermissions, ...]:
+        return permissions_of_policy(self.policy)
 
 
 class KeyUse(NamedTuple):
@@ -74,6 +76,8 @@ class KeyUse(NamedTuple):
 
     active: int = 0
     used: datetime | None = None
+    is_complete: bool = False
+    """Whether all keys were counted."""
 
 
 @dataclass(frozen=True)
@@ -83,12 +87,13 @@ class User:
     created: datetime | None
     is_configured: bool = False
     is_disabled: bool = False
-    rights: tuple[Right, ...] = ()
+    permissions: tuple[Permission, ...] = ()
     boundary_arn: str = ""
-    """The ARN of the policy that limits the rights."""
+    """The ARN of the policy that limits the permissions."""
     active_keys: int = 0
     used: datetime | None = None
     """The day on which one of the keys was used last."""
+    is_use_complete: bool = False
 
     @property
     def boundary(self) -> str:
@@ -96,7 +101,9 @@ class User:
 
     @property
     def groups(self) -> list[str]:
-        return [right.value for right in self.rights if right.action == "RemoveUserFromGroup"]
+        return [
+            permission.value for permission in self.permissions if permission.action == "RemoveUserFromGroup"
+        ]
 
 
 def read_user(detail: Element) -> User:
@@ -107,7 +114,7 @@ def read_user(detail: Element) -> User:
         created=_time(_text(detail, "CreateDate")),
         is_configured=_text(detail, "Path") == CONFIGURED,
         is_disabled=_text(detail, "Disabled") == "true",
-        rights=tuple(read_rights(detail, "User")),
+        permissions=tuple(read_permissions(detail, "User")),
         boundary_arn=_text(detail, "PermissionsBoundary/{*}PermissionsBoundaryArn"),
     )
 
@@ -116,7 +123,10 @@ async def with_use_of_keys(client: Client, users: Iterable[User]) -> list[User]:
     """The users with ``active_keys`` and ``used``. Raises ClientError."""
     keys = await _use_of_keys(client)
     uses = ((user, keys.get(user.name, KeyUse())) for user in users)
-    return [replace(user, active_keys=use.active, used=use.used) for user, use in uses]
+    return [
+        replace(user, active_keys=use.active, used=use.used, is_use_complete=use.is_complete)
+        for user, use in uses
+    ]
 
 
 async def listed_keys(client: Client, user: str | None) -> list[Key]:
@@ -153,18 +163,27 @@ async def _with_use(client: Client, key: Key) -> Key:
     return key
 
 
-def read_rights(detail: Element, kind: str) -> Iterator[Right]:
+def read_permissions(detail: Element, kind: str) -> Iterator[Permission]:
     """Yield the policies and groups of a holder, whose ``kind`` is ``User`` or ``Group``."""
     for policy in detail.iterfind("{*}AttachedManagedPolicies/{*}member"):
-        yield Right(_text(policy, "PolicyName"), f"Detach{kind}Policy", _text(policy, "PolicyArn"))
+        name = _text(policy, "PolicyName")
+        arn = _text(policy, "PolicyArn")
+        text = name if arn.startswith(BUILT_IN) else _custom_policy(name)
+        yield Permission(text, f"Detach{kind}Policy", arn)
     for policy in detail.iterfind(f"{{*}}{kind}PolicyList/{{*}}member"):
         name = _text(policy, "PolicyName")
-        named = rights_of_policy(unquote(_text(policy, "PolicyDocument")))
-        text = ", ".join(map(str, named)) or name.replace("@", " in ", 1)
-        yield Right(text, f"Delete{kind}Policy", name, named)
+        named = permissions_of_policy(unquote(_text(policy, "PolicyDocument")))
+        text = ", ".join(map(str, named)) or _custom_policy(name)
+        yield Permission(text, f"Delete{kind}Policy", name, named)
     for group in detail.iterfind("{*}GroupList/{*}member"):
         name = group.text or ""
-        yield Right(f"group {name}", "RemoveUserFromGroup", name)
+        yield Permission(f"group {name}", "RemoveUserFromGroup", name)
+
+
+def _custom_policy(name: str) -> str:
+    """The text for a policy with its own statements. One that is named ``read-only`` can allow anything."""
+    looks_built_in = name in RIGHTS or granted_rights(name) is not None
+    return f"custom policy {name}" if looks_built_in else name
 
 
 async def _use_of_keys(client: Client) -> dict[str, KeyUse]:
@@ -176,13 +195,25 @@ async def _use_of_keys(client: Client) -> dict[str, KeyUse]:
         numbers = range(1, REPORTED_KEYS + 1)
         days = [_time(row[f"access_key_{number}_last_used_date"]) for number in numbers]
         active = sum(row[f"access_key_{number}_active"] == "true" for number in numbers)
-        if _time(row[f"access_key_{REPORTED_KEYS}_last_rotated"]):  # the user may have more keys
-            with suppress_error(403, 404):
-                if len(keys := await listed_keys(client, row["user"])) > REPORTED_KEYS:
-                    days += [(await _with_use(client, key)).used for key in keys]
-                    active = sum(key.is_active for key in keys)
-        uses[row["user"]] = KeyUse(active, max(filter(None, days), default=None))
+        use = KeyUse(active, max(filter(None, days), default=None), is_complete=True)
+        may_have_more_keys = _time(row[f"access_key_{REPORTED_KEYS}_last_rotated"]) is not None
+        uses[row["user"]] = await _with_further_keys(client, row["user"], use) if may_have_more_keys else use
     return uses
+
+
+async def _with_further_keys(client: Client, user: str, reported: KeyUse) -> KeyUse:
+    with suppress_error(403, 404):
+        keys = await listed_keys(client, user)
+        if len(keys) <= REPORTED_KEYS:
+            return reported
+        keys = [await _with_use(client, key) for key in keys]
+        days = [reported.used, *(key.used for key in keys)]
+        return KeyUse(
+            active=sum(key.is_active for key in keys),
+            used=max(filter(None, days), default=None),
+            is_complete=all(key.is_use_known for key in keys),
+        )
+    return reported._replace(is_complete=False)
 
 
 def _text(element: Element, path: str) -> str:

@@ -1,4 +1,4 @@
-"""Forms that create and delete users, and change their rights."""
+"""Forms that create and delete users, and change their permissions."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from starlette.responses import Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.users.account_details import read_account
-from bleepstore_console.users.grants import add_rights, removed_rights
-from bleepstore_console.users.named_rights import NamedRights
+from bleepstore_console.users.grants import OTHERS_APPLY, add_permissions, removed_permissions
+from bleepstore_console.users.named_permissions import NamedPermissions
 from bleepstore_console.users.user_keys import create_key, key_options, show_next
 from bleepstore_console.users.user_list import listed_keys
 from bleepstore_console.users.users_page import back_to, refuse, show
@@ -22,21 +22,21 @@ REMOVALS = {
     "DeleteUserPolicy": "PolicyName",
     "RemoveUserFromGroup": "GroupName",
 }
-"""Actions that take a right away, each with the parameter that names it."""
+"""Actions that take a permission away, each with the parameter that names it."""
 OPPOSITES = {"AttachUserPolicy": "DetachUserPolicy", "PutUserPolicy": "DeleteUserPolicy"}
 
 
 async def add(visitor: Visitor) -> Response:
-    """Create a user with rights and a key. If a step is refused, the user is deleted again."""
+    """Create a user with permissions and a key. If a step is refused, the user is deleted again."""
     form, client = await visitor.form(), visitor.client
     name = form.get("name", "").strip()
     place = form.get("bucket", "").strip()
-    rights = NamedRights(form["rights"], place) if form.get("rights") else None
+    permissions = NamedPermissions(form["rights"], place) if form.get("rights") else None
     result = "The user was not created"
     try:
-        if place and rights is None:
-            raise ValueError(f"select the rights that the user has in {place}")
-        grant = rights and call_to_grant(*rights)
+        if place and permissions is None:
+            raise ValueError(f"select the permissions that the user has in {place}")
+        grant = permissions and call_to_grant(*permissions)
         options = key_options(form)
         boundary = {"PermissionsBoundary": form["boundary"]} if form.get("boundary") else {}
         await client.iam("CreateUser", UserName=name, **boundary)
@@ -57,24 +57,24 @@ async def add(visitor: Visitor) -> Response:
             result = f"The user {name} was created without a key, and could not be deleted ({remains.code})"
         return await refuse(visitor, "user", form, result, error)
     visitor.tell(f"Created the user {name}.")
-    return await show_next(visitor, created, form, rights, has_no_rights=rights is None)
+    return await show_next(visitor, created, form, permissions, has_no_rights=permissions is None)
 
 
 async def grant(visitor: Visitor) -> Response:
-    """Give a user more rights, or take one away."""
+    """Give a user more permissions, or take one away."""
     form = await visitor.form()
     name = form.get("user", "")
     if form.get("action") in REMOVALS:
         action = form["action"]
         value = form.get("value", "")
         await visitor.client.iam(action, UserName=name, **{REMOVALS[action]: value})
-        is_group = action == "RemoveUserFromGroup"
-        visitor.tell(
-            f"Removed {name} from {value}." if is_group else f"Removed {removed_rights(value)} from {name}."
-        )
+        if action == "RemoveUserFromGroup":
+            visitor.tell(f"Removed {name} from {value}.")
+        else:
+            visitor.tell(f"Removed {removed_permissions(value)} from {name}. {OTHERS_APPLY}")
         return back_to(name)
     try:
-        visitor.tell(f"Gave {name} {await add_rights(visitor.client, 'User', name, form)}.")
+        visitor.tell(f"Gave {name} {await add_permissions(visitor.client, 'User', name, form)}.")
     except (ClientError, ValueError) as error:
         return await refuse(visitor, "rights", form, "Nothing was changed", error)
     return back_to(name)
@@ -89,7 +89,9 @@ async def delete(visitor: Visitor) -> Response:
         return await refuse(visitor, "", form, f"{name} was not deleted", error)
     user = (await read_account(visitor.client)).user(name)
     if user is not None:
-        await _delete(visitor.client, name, [(right.action, right.value) for right in user.rights])
+        await _delete(
+            visitor.client, name, [(permission.action, permission.value) for permission in user.permissions]
+        )
         visitor.tell(f"Deleted the user {name}.")
     return back_to("")
 

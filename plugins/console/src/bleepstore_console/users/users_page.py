@@ -13,7 +13,7 @@ from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import read_account
 from bleepstore_console.users.iam_permissions import has_limited_key, iam_permissions
-from bleepstore_console.users.named_rights import missing_buckets, missing_folders
+from bleepstore_console.users.named_permissions import missing_buckets, missing_folders
 from bleepstore_console.users.user_list import MAX_KEYS, Key, User, keys_of, with_use_of_keys
 from bleepstore_console.visitor import Visitor
 
@@ -81,7 +81,7 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
         "key": has_keys and len(keys) < MAX_KEYS and may("CreateAccessKey"),
     }
     forms = {form for form, is_offered in offered.items() if is_offered}
-    named = [each for right in (user.rights if user else ()) for each in right.named]
+    named = [each for permission in (user.permissions if user else ()) for each in permission.named]
     named += [each for key in keys for each in key.named]
     values: dict[str, Any] = {
         "account": account,
@@ -92,7 +92,7 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
         "user": user,
         "keys": keys,
         "max_keys": MAX_KEYS,
-        "rights": RIGHTS,
+        "permission_names": RIGHTS,
         "is_limited": await has_limited_key(visitor),
         "forms": forms,
         "refusal": refusal if refusal.form in forms else refusal._replace(form=""),

@@ -1,4 +1,4 @@
-"""Rights such as ``read-only`` for a bucket or a folder: as a policy, and read back from a policy."""
+"""Permissions such as ``read-only`` for a bucket or a folder: as a policy, and read back from a policy."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MAX_CHECKED = 20
 """Folders of one page."""
 
 
-class NamedRights(NamedTuple):
+class NamedPermissions(NamedTuple):
     name: str
     place: str = ""
     """``BUCKET`` or ``BUCKET/FOLDER/``; empty for all buckets."""
@@ -28,19 +28,19 @@ class NamedRights(NamedTuple):
         return f"{self.name} in {self.place or 'all buckets'}"
 
     def policy(self) -> str:
-        """A document that allows these rights. Raises ValueError for an invalid name or place."""
+        """A document that allows these permissions. Raises ValueError for an invalid name or place."""
         return json.dumps({"Version": "2012-10-17", "Statement": statements(self.name, self.place)})
 
 
-def rights_of_policy(document: str) -> tuple[NamedRights, ...]:
-    """The rights of which a document consists; none if it has any other statement."""
-    return tuple(NamedRights(*text.split(":", 1)) for text in rights_in(document) or ())
+def permissions_of_policy(document: str) -> tuple[NamedPermissions, ...]:
+    """The permissions of which a document consists; none if it has any other statement."""
+    return tuple(NamedPermissions(*text.split(":", 1)) for text in rights_in(document) or ())
 
 
-async def missing_buckets(client: Client, rights: Iterable[NamedRights]) -> list[str]:
-    """The buckets of these rights that do not exist."""
+async def missing_buckets(client: Client, permissions: Iterable[NamedPermissions]) -> list[str]:
+    """The buckets of these permissions that do not exist."""
     missing = []
-    for bucket in sorted({each.bucket for each in rights if each.bucket}):
+    for bucket in sorted({each.bucket for each in permissions if each.bucket}):
         try:
             await client.document("HEAD", f"/{bucket}")
         except ClientError as error:
@@ -49,8 +49,10 @@ async def missing_buckets(client: Client, rights: Iterable[NamedRights]) -> list
     return missing
 
 
-async def missing_folders(client: Client, rights: Iterable[NamedRights]) -> dict[str, MissingFolder]:
-    """The folders of these rights in which no object is, by their place."""
-    places = list(dict.fromkeys(each.place for each in rights if "/" in each.place))[:MAX_CHECKED]
+async def missing_folders(
+    client: Client, permissions: Iterable[NamedPermissions]
+) -> dict[str, MissingFolder]:
+    """The folders of these permissions in which no object is, by their place."""
+    places = list(dict.fromkeys(each.place for each in permissions if "/" in each.place))[:MAX_CHECKED]
     results = await gather(*(missing_folder(client, *bucket_and_folder(place)) for place in places))
     return {place: missing for place, missing in zip(places, results, strict=True) if missing}
