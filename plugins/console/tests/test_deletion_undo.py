@@ -58,7 +58,9 @@ def test_user_who_may_not_delete_versions_is_promised_no_undo(sign_in_with, s3, 
 )
 def test_user_of_a_folder_is_told_whether_a_deletion_is_final(sign_in_with, s3, bucket, status, sentence):
     set_versioning(s3, bucket, status)
-    user = sign_in_with({"ListBucket": bucket, "Delete*": f"{bucket}/kim/*"}, folders="kim/*")
+    user = sign_in_with(
+        {"ListBucket": bucket, "ListBucketVersions": bucket, "Delete*": f"{bucket}/kim/*"}, folders="kim/*"
+    )
     form = {"key": "kim/a", "prefix": "kim/"}
     assert sentence in user.post(f"/buckets/{bucket}/ask-before-deletion", data=form).text
 

@@ -111,7 +111,7 @@ def test_lock_and_copy_say_what_they_do(console, s3, bucket):
     assert f"until {format_time('2099-01-31T12:00Z')}, in compliance mode?" in question
     run(console, job)
     assert s3.head_object(Bucket=locked, Key="x/a")["ObjectLockMode"] == "COMPLIANCE"
-    assert "You can restore them" in create(console, locked, key="x/a", action="delete")[1]
+    assert "You can undo this:" in create(console, locked, key="x/a", action="delete")[1]
 
 
 @pytest.mark.parametrize(

@@ -280,7 +280,7 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
         assert "keep_deleted" not in console.get("/").text
         console.post(f"{path}/deleted", data={"do": "enable"})
         earlier = console.get("/buckets/images/at", params={"time": datetime.now(UTC).isoformat()}).text
-        assert ("There was nothing here" in earlier, "Go back to this time" in earlier) == (True, False)
+        assert ("No versions of that time" in earlier, "Go back to this time" in earlier) == (True, False)
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),

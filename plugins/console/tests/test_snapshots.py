@@ -146,7 +146,7 @@ def test_restore_counts_first_and_names_the_kept_snapshot(console, s3, bucket, s
 
     page = text(console.post(f"{snapshot}/restore", data={"prefix": "a/"}, follow_redirects=True))
     assert contents(s3, bucket) == OLD | {"top": b"new"}
-    assert "Nothing has changed" in text(console.get(f"{snapshot}/restore", params={"prefix": "a/"}))
+    assert "match the snapshot" in text(console.get(f"{snapshot}/restore", params={"prefix": "a/"}))
     kept = re.search(r"2 restored, 1 deleted\. .* is kept as the snapshot (\S+)\.<", page)[1]
     text(console.post(f"/buckets/{bucket}/snapshots/{kept}/restore"), 303)
     assert contents(s3, bucket) == NEW

@@ -120,7 +120,7 @@ def test_folder_is_shown_and_brought_back_as_it_was(console, s3, bucket, page, c
     assert "and will be deleted</dt><dd>1</dd>" in text
     console.post(f"/buckets/{bucket}/undo", data={"prefix": "a/", "time": time})
     assert contents() == before | {"other": b"new"}
-    assert "Nothing has changed since then" in page("/undo", prefix="a/", time=time)
+    assert "nothing to restore or delete" in page("/undo", prefix="a/", time=time)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ from bleepstore.terminal import counted
 from starlette.responses import Response
 
 from bleepstore_console.disconnects import while_connected
-from bleepstore_console.folders.deletions import too_many_objects, versioning
+from bleepstore_console.folders.deletions import too_many_objects
+from bleepstore_console.folders.recovery import expiry_note, recovery_of
 from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
 from bleepstore_console.folders.system_files import hides_system_files, is_system_file
 from bleepstore_console.permissions import allowed_actions
@@ -38,15 +39,27 @@ async def ask(visitor: Visitor) -> Response:
     return await question(visitor, await Selection.of(visitor))
 
 
+async def needs_question(client: Client, selection: Selection) -> bool:
+    """Whether to ask before a deletion. Versioning and permissions can change while a page is open."""
+    if selection.asks_first and selection.folders:
+        return True
+    is_conditional = selection.asks_first or selection.expects_versioning
+    if not is_conditional or not selection.names:
+        return False
+    recovery = await recovery_of(client, selection.bucket, selection.names)
+    return recovery.needs_warning if selection.asks_first else recovery.versioning != "Enabled"
+
+
 async def question(visitor: Visitor, selection: Selection) -> Response:
     """Name the selection and the contents of its folders, with a button that deletes them."""
-    if not selection.keys and not selection.folders:
+    if not selection.names:
         raise ClientError(400, "NothingChosen", "Select at least one object or folder.")
     client = visitor.client
     bucket = selection.bucket
     hides = bool(await hides_system_files(visitor))
     contents = await while_connected(visitor.request.receive, _contents(client, selection, hides=hides))
     folders = contents.values()
+    recovery = await recovery_of(client, bucket, selection.names)
     return await visitor.page(
         "folders/ask_before_deletion.html",
         **selection._asdict(),
@@ -58,7 +71,10 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
             sum(each.size for each in folders),
             sum(each.hidden for each in folders),
         ),
-        versioning=await versioning(client, bucket, selection.prefix),
+        recovery=recovery,
+        expiry=await expiry_note(visitor, bucket, selection.names)
+        if recovery.versioning == "Enabled"
+        else "",
         permissions=await allowed_actions(client, bucket, selection.prefix),
     )
 

@@ -35,6 +35,13 @@ class Deletion(NamedTuple):
     keys: Sequence[str]
 
 
+class _Marker(NamedTuple):
+    key: str
+    version: str
+    hides_content: bool
+    """False if the version below it has been removed, or is another delete marker."""
+
+
 async def versioning(client: Client, bucket: str, prefix: str) -> str:
     """The versioning state of a bucket.
 
@@ -67,12 +74,13 @@ async def has_history(client: Client, bucket: str, prefix: str, state: str) -> b
     return False
 
 
-def deletion_path(state: str) -> str:
+def deletion_path(state: str, allowed: frozenset[str]) -> str:
     """Where a page sends the objects that are to be deleted. ``state``: see :func:`versioning`.
 
     If they could not be restored, the visitor is asked first.
     """
-    return "delete" if state == "Enabled" else "ask-before-deletion"
+    can_restore = state == "Enabled" and "s3:DeleteObjectVersion" in allowed
+    return "delete" if can_restore else "ask-before-deletion"
 
 
 async def remember_deletion(visitor: Visitor, bucket: str, keys: Sequence[str]) -> str | None:
@@ -98,7 +106,7 @@ async def _can_restore(client: Client, bucket: str, key: str) -> bool:
     except ClientError:  # the visitor may not list versions
         return False
     # While versioning is suspended, the marker "null" replaces the version "null".
-    if marker in (None, "null"):
+    if marker is None or marker.version == "null":
         return False
     return "s3:DeleteObjectVersion" in await allowed_actions(client, bucket, key)
 
@@ -134,20 +142,28 @@ def too_many_objects(maximum: int) -> ClientError:
     return ClientError(400, "TooManyObjects", message)
 
 
-async def undelete(client: Client, bucket: str, keys: Sequence[str]) -> None:
-    """Remove the delete markers of these keys. Objects that exist again stay as they are."""
+async def undelete(client: Client, bucket: str, keys: Sequence[str]) -> int:
+    """Remove the delete markers of these keys, and return the number of restored objects.
+
+    Objects that exist again stay as they are.
+    """
+    restored = 0
     for at in range(0, len(keys), AT_ONCE):
         group = keys[at : at + AT_ONCE]
         markers = await gather(*(_marker(client, bucket, key) for key in group))
-        found = [(key, marker) for key, marker in zip(group, markers, strict=True) if marker is not None]
-        for failure in await client.delete_objects(bucket, found):
+        versions = [(marker.key, marker.version) for marker in markers if marker]
+        for failure in await client.delete_objects(bucket, versions):
             raise ClientError(403, failure.code, f"{failure.key} was not restored: {failure.message}")
+        restored += sum(marker.hides_content for marker in markers if marker)
+    return restored
 
 
-async def _marker(client: Client, bucket: str, key: str) -> str | None:
-    """The version id of the delete marker that hides an object; ``None`` if it is not deleted."""
-    page = await client.list_versions(bucket, prefix=key, limit=1)
-    latest = page.objects[0] if page.objects else None
-    if latest is None or latest.key != key or not latest.is_delete_marker:
+async def _marker(client: Client, bucket: str, key: str) -> _Marker | None:
+    """The delete marker that hides an object; ``None`` if it is not deleted."""
+    page = await client.list_versions(bucket, prefix=key, limit=2)
+    versions = [version for version in page.objects if version.key == key]
+    latest = next((version for version in versions if version.is_latest), None)
+    if latest is None or not latest.is_delete_marker:
         return None
-    return latest.version
+    hides_content = any(not version.is_delete_marker for version in versions)
+    return _Marker(key, latest.version or "null", hides_content)

@@ -12,7 +12,7 @@ from starlette.responses import JSONResponse, RedirectResponse, Response
 from bleepstore_console.allowance import gather
 from bleepstore_console.converters.pool import LEFT_OUT
 from bleepstore_console.disconnects import while_connected
-from bleepstore_console.folders.ask_before_deletion import question
+from bleepstore_console.folders.ask_before_deletion import needs_question, question
 from bleepstore_console.folders.deletion_ids import new_deletion
 from bleepstore_console.folders.deletions import (
     deletion_path,
@@ -76,7 +76,8 @@ async def show(visitor: Visitor) -> Response:
         has_thumbnail=has_thumbnail,
         without_thumbnails=LEFT_OUT,
         keeps_versions=await has_history(visitor.client, bucket, prefix, versions),
-        deletion_path=deletion_path(versions),
+        versioning=versions,
+        deletion_path=deletion_path(versions, allowed),
         permissions=allowed,
         forked_from=None if prefix else await origin_of(visitor),
         search=Search(bucket, folder=prefix),
@@ -116,7 +117,7 @@ async def list_entries(visitor: Visitor) -> Response:
 async def delete(visitor: Visitor) -> Response:
     """Delete the selected objects and folders."""
     bucket, selection = visitor.bucket, await Selection.of(visitor)
-    if selection.folders and selection.asks_first:
+    if await needs_question(visitor.client, selection):
         return await question(visitor, selection)
     below = keys_below(visitor, bucket, selection.folders, MAX_CHOSEN)
     keys = selection.keys + await while_connected(visitor.request.receive, below)
@@ -125,7 +126,7 @@ async def delete(visitor: Visitor) -> Response:
     deleted = [key for key in keys if key not in remaining]
     deletion_id = await remember_deletion(visitor, bucket, deleted)
     if deleted:
-        if is_parent(selection.prefix, selection.keys + selection.folders):
+        if is_parent(selection.prefix, selection.names):
             await keep_folder(visitor.client, bucket, selection.prefix)
         fields = {"prefix": selection.prefix, "undo": deletion_id or ""}
         text = f"Deleted {counted(len(deleted), 'object')}." if failed else _deletion_text(selection, deleted)

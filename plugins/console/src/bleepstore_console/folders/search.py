@@ -63,6 +63,7 @@ async def show(visitor: Visitor) -> Response:
         return JSONResponse({"rows": rows, "after": following, "hidden": len(found) - len(shown)})
     search, found, following = await parts(visitor, search, LONG_WAIT if "all" in query else WAIT)
     shown = await _shown(visitor, search, found)
+    allowed = await allowed_actions(visitor.client, search.bucket, search.folder)
     return await visitor.page(
         "folders/search.html",
         bucket=search.bucket,
@@ -72,8 +73,8 @@ async def show(visitor: Visitor) -> Response:
         found=shown,
         hidden=len(found) - len(shown),
         after=following,
-        permissions=await allowed_actions(visitor.client, search.bucket, search.folder),
-        deletion_path=deletion_path(await versioning(visitor.client, search.bucket, search.folder)),
+        permissions=allowed,
+        deletion_path=deletion_path(await versioning(visitor.client, search.bucket, search.folder), allowed),
     )
 
 

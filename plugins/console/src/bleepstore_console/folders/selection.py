@@ -21,7 +21,9 @@ class Selection(NamedTuple):
     search: str | None
     """The query of the search whose results were selected."""
     asks_first: bool
-    """Whether the page wants a question before folders are deleted."""
+    """Whether the page wants a question before it deletes folders, or objects that cannot be restored."""
+    expects_versioning: bool
+    """Whether the visitor has answered a question that said that the bucket keeps deleted objects."""
 
     @classmethod
     async def of(cls, visitor: Visitor) -> Selection:
@@ -35,7 +37,12 @@ class Selection(NamedTuple):
             after=str(form.get("after", "")),
             search=str(form["search"]) if "search" in form else None,
             asks_first="ask" in form,
+            expects_versioning=form.get("versioning") == "Enabled",
         )
+
+    @property
+    def names(self) -> list[str]:
+        return self.folders + self.keys
 
     @property
     def origin(self) -> str:

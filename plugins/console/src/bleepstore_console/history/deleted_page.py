@@ -17,6 +17,7 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.folders.deletions import take_deletion, undelete
 from bleepstore_console.folders.folder import parents
+from bleepstore_console.folders.recovery import expiry_note
 from bleepstore_console.folders.selection import MAX_CHOSEN
 from bleepstore_console.history import deleted_objects
 from bleepstore_console.history.deleted_objects import Deleted, deleted_among, next_deleted, position_after
@@ -58,6 +59,7 @@ async def show(visitor: Visitor) -> Response:
         prefix=prefix,
         parents=parents(prefix),
         rows=rows,
+        expiry=await expiry_note(visitor, bucket, [prefix]),
         is_searching=bool(rows.following) and len(rows) < SHOWN,
         permissions=await allowed_actions(visitor.client, bucket, prefix),
     )
@@ -104,11 +106,19 @@ async def restore(visitor: Visitor) -> Response:
     prefix = str(form.get("prefix", ""))
     if "undo" in form:
         keys = take_deletion(visitor, bucket, str(form["undo"]))
-        await undelete(visitor.client, bucket, keys)
-        visitor.tell("The deletion was undone." if keys else "Nothing was restored. See the deleted objects.")
+        restored = await undelete(visitor.client, bucket, keys)
+        visitor.tell(_undo_report(restored, len(keys)))
     else:
         await _restore(visitor, _selection(form), only_last="all" not in form)
     return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
+
+
+def _undo_report(restored: int, deleted: int) -> str:
+    if not restored:
+        return "Nothing was restored. See the deleted objects."
+    if restored < deleted:
+        return f"Restored {restored:,} of {deleted:,} objects. The others have changed or are no longer kept."
+    return "The deletion was undone."
 
 
 async def _restore(visitor: Visitor, selection: DeletedSelection, *, only_last: bool) -> None:

@@ -11,6 +11,7 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.ordering import PAGE
+from bleepstore_console.folders.recovery import expiry_note
 from bleepstore_console.rendering import address
 from bleepstore_console.visitor import Visitor, screen
 
@@ -86,6 +87,7 @@ async def plan(visitor: Visitor) -> Response:
         parents=parents(prefix),
         time=time,
         planned=planned,
+        expiry=await expiry_note(visitor, bucket, [prefix]),
     )
 
 
@@ -108,7 +110,7 @@ def finish_undo(visitor: Visitor, prefix: str, done: dict[str, Any], note: str =
         raise ClientError(409, "Stopped", message.lstrip())
     counts = f"{done['restored']:,} restored, {done['deleted']:,} deleted"
     left = [text.format(counted(done[name], "other object")) for name, text in _LEFT.items() if done[name]]
-    report = " ".join((f"{counts}.", *left)) if left else f"The folder is as it was: {counts}."
+    report = " ".join((f"{counts}.", *left))
     visitor.tell(f"{report} {note}".rstrip())
     return RedirectResponse(address(f"/buckets/{visitor.bucket}", prefix=prefix), 303)
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from starlette.responses import RedirectResponse, Response
 
+from bleepstore_console.folders.deletions import versioning
 from bleepstore_console.folders.folder import parents
+from bleepstore_console.folders.recovery import expiry_note
 from bleepstore_console.objects.object_properties import Properties
 from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
@@ -27,16 +29,25 @@ async def show(visitor: Visitor) -> Response:
         prefix=prefix,
         parents=parents(prefix),
         versions=versions[:SHOWN],
+        versioning=await versioning(visitor.client, bucket, prefix),
+        expiry=await expiry_note(visitor, bucket, [key]),
         has_more=len(versions) > SHOWN,
         permissions=await allowed_actions(visitor.client, bucket, prefix),
     )
 
 
 async def restore(visitor: Visitor) -> Response:
-    """Make an older version the latest one. It is a copy, so all versions stay."""
+    """Copy an older version, so that it becomes the latest one."""
     bucket, form = visitor.bucket, await visitor.form()
     key = form.get("key", "")
     version = form.get("version", "")
+    if "ask" in form:
+        state = await versioning(visitor.client, bucket, key)
+        if state != "Enabled":
+            # While versioning is suspended, the copy replaces the version "null".
+            return await visitor.page(
+                "history/ask_before_restore.html", bucket=bucket, key=key, version=version, versioning=state
+            )
     headers = Properties(await visitor.client.head_object(bucket, key, version)).encryption_headers()
     await visitor.client.copy_object(bucket, key, bucket, key, source_version=version, headers=headers)
     visitor.tell("The version was restored. It is now the latest one.")

@@ -15,14 +15,21 @@ from bleepstore.terminal import format_time
 Form = Mapping[str, str]
 MAX_TAGS = 10
 """Maximum number of tags of an object."""
+ACL_NOTES = {
+    "": "The list is not shown here, and can make them public.",
+    "public-read": "This ACL lets anyone read them, without a key.",
+    "public-read-write": "This ACL lets anyone read them, without a key.",
+    "authenticated-read": "This ACL lets every account of this server read them.",
+}
+STILL_REPLACEABLE = "The lock protects these versions. A deletion or a newer version can still hide them."
 
 
 class JobAction(NamedTuple):
     title: str
     operation: Callable[[Form], JobOperation]
     """Raises ValueError."""
-    right: str = ""
-    """The action is offered only if the visitor has this right in the folder."""
+    permission: str = ""
+    """The action is offered only if the visitor has this permission in the folder."""
     needs_lock: bool = False
 
 
@@ -116,15 +123,14 @@ ACTIONS = {
 """The first is the default."""
 
 
-def effect_of(operation: JobOperation | None, *, keeps_versions: bool) -> Effect:
+def effect_of(operation: JobOperation | None, *, deletion_note: str = "") -> Effect:
     """Describe what an operation does to its objects.
 
-    ``keeps_versions`` says whether a deleted object is known to remain as an older version.
+    ``deletion_note`` says whether deleted objects can be restored.
     """
     operation = operation or JobOperation()
     if operation.s3_delete_object:
-        note = 'You can restore them under "Deleted objects".' if keeps_versions else "This cannot be undone."
-        return Effect("Delete {objects}", note, is_destructive=True)
+        return Effect("Delete {objects}", deletion_note, is_destructive=True)
     if copy := operation.s3_put_object_copy:
         folder = f"{copy.target_key_prefix.removesuffix('/')}/" if copy.target_key_prefix else ""
         place = f"{(copy.target_resource or '').rpartition(':')[2].removesuffix('/')}/{folder}"
@@ -133,9 +139,9 @@ def effect_of(operation: JobOperation | None, *, keeps_versions: bool) -> Effect
         return Effect(f"Copy {{objects}} to {place}{kind}", note)
     if acl := operation.s3_put_object_acl:
         name = acl.access_control_policy and acl.access_control_policy.canned_access_control_list
-        note = "Everyone can then read them, without a key. " if str(name).startswith("public") else ""
+        note = ACL_NOTES.get(name or "", "Access that a policy allows does not change.")
         sentence = f"Replace the ACL of {{objects}} with {name or 'a list of grants'}"
-        return Effect(sentence, f"{note}Their present grants are removed.", is_destructive=True)
+        return Effect(sentence, f"{note} Their present grants are removed.", is_destructive=True)
     if change := operation.s3_update_object_encryption:
         kms = change.object_encryption and change.object_encryption.ssekms
         key = (kms.kms_key_arn or "").rpartition("/")[2] if kms else ""
@@ -161,7 +167,7 @@ def _of_tags(operation: JobOperation) -> Effect | None:
 def _of_lock(operation: JobOperation) -> Effect | None:
     if hold := operation.s3_put_object_legal_hold:
         if hold.legal_hold and hold.legal_hold.status == "ON":
-            return Effect("Put {objects} on legal hold", "They cannot be deleted until the hold is removed.")
+            return Effect("Put {objects} on legal hold", STILL_REPLACEABLE)
         return Effect("Remove the legal hold of {objects}")
     change = operation.s3_put_object_retention
     if change is None or change.retention is None:
@@ -175,8 +181,9 @@ def _of_lock(operation: JobOperation) -> Effect | None:
         return Effect("Remove the retention of {objects}", is_destructive=True)
     sentence = f"Lock {{objects}} until {_time(until)}, in {mode.lower()} mode"
     if mode == "COMPLIANCE":
-        return Effect(sentence, "No account can shorten or remove this retention.", is_destructive=True)
-    return Effect(sentence, bypass)
+        note = f"No account can shorten or remove this retention. {STILL_REPLACEABLE}"
+        return Effect(sentence, note, is_destructive=True)
+    return Effect(sentence, f"{STILL_REPLACEABLE} Users who may bypass the lock can remove it. {bypass}")
 
 
 def _time(text: str) -> str:

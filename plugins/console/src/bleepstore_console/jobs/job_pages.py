@@ -11,7 +11,7 @@ from bleepstore.metadata.job_records import DRY_RUN, UPLOADED
 from bleepstore.terminal import counted
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
-from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.folders.recovery import expiry_note, recovery_of
 from bleepstore_console.jobs.job_actions import effect_of
 from bleepstore_console.jobs.job_state import JobState
 from bleepstore_console.visitor import Visitor, screen
@@ -59,9 +59,13 @@ async def show(visitor: Visitor) -> Response:
         SHOWN_OBJECTS if is_asking else SHOWN_FAILURES,
         failed=not is_asking,
     )
-    keeps_versions = is_asking and bool(tasks) and await _keeps_versions(visitor, stored, tasks[0]["bucket"])
+    deletion_note = ""
+    is_deletion = bool(stored.operation and stored.operation.s3_delete_object)
+    if is_asking and is_deletion and tasks:
+        keys = [task["key"] or "" for task in tasks]
+        deletion_note = await _deletion_note(visitor, stored, tasks[0]["bucket"], keys)
     is_copy = bool(stored.operation and stored.operation.s3_put_object_copy)
-    effect = effect_of(stored.operation, keeps_versions=keeps_versions)
+    effect = effect_of(stored.operation, deletion_note=deletion_note)
     return await visitor.page(
         "jobs/job.html",
         job=job,
@@ -80,22 +84,22 @@ async def show(visitor: Visitor) -> Response:
     )
 
 
-async def _keeps_versions(visitor: Visitor, job: JobDescriptor, bucket: str | None) -> bool:
-    """Whether the objects that the job deletes are known to remain as older versions.
+async def _deletion_note(visitor: Visitor, job: JobDescriptor, bucket: str | None, keys: list[str]) -> str:
+    """Whether the objects that the job deletes can be restored. ``keys``: those on the page.
 
     A manifest in a bucket can name versions and several buckets, so nothing is promised for it.
     """
     spec = job.manifest.spec if job.manifest else None
-    if (
-        not bucket
-        or not (job.operation and job.operation.s3_delete_object)
-        or (spec and spec.format != UPLOADED)
-    ):
-        return False
-    with suppress_error(403, 404):
-        versioning = await visitor.client.document("GET", f"/{bucket}", {"versioning": ""})
-        return versioning.findtext("{*}Status") == "Enabled"
-    return False
+    if not bucket or (spec and spec.format != UPLOADED):
+        return "This cannot be undone."
+    recovery = await recovery_of(visitor.client, bucket, keys)
+    if recovery.versioning != "Enabled":
+        return recovery.sentence
+    has_further_keys = JobState.of(job).total > len(keys)
+    if has_further_keys and recovery.may_restore:
+        recovery = recovery._replace(may_restore=None)
+    expiry = await expiry_note(visitor, bucket, [""] if has_further_keys else keys)
+    return f"{recovery.sentence} {expiry}"
 
 
 async def confirm(visitor: Visitor) -> Response:

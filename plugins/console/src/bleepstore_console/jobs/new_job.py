@@ -67,7 +67,7 @@ async def _form_page(
     actions = {
         name: action
         for name, action in ACTIONS.items()
-        if (has_lock or not action.needs_lock) and (not action.right or action.right in allowed)
+        if (has_lock or not action.needs_lock) and (not action.permission or action.permission in allowed)
     }
     if not visitor.server.has_feature("versioning"):  # a gateway, which cannot change the key of an object
         actions.pop("encrypt", None)

@@ -15,6 +15,7 @@ from starlette.responses import JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.allowance import NO_ALLOWANCE
 from bleepstore_console.folders.deletions import versioning
+from bleepstore_console.folders.recovery import expiry_note
 from bleepstore_console.moving.entry_names import name_of, parent_of
 from bleepstore_console.moving.journal import Journal
 from bleepstore_console.moving.operation import Operation
@@ -135,10 +136,13 @@ async def _state(visitor: Visitor, operation: Operation) -> Response:
 
 async def _values(visitor: Visitor, operation: Operation) -> dict[str, Any]:
     state = ""
+    expiry = ""
     if isinstance(operation, Transfer) and operation.state == "asking":
-        state = await versioning(visitor.client, *operation.plan.destination)
+        bucket, prefix = operation.plan.destination
+        state = await versioning(visitor.client, bucket, prefix)
+        expiry = await expiry_note(visitor, bucket, [prefix])
     is_undo = isinstance(operation, Reversal)
-    return {"operation": operation, "versioning": state, "is_undo": is_undo}
+    return {"operation": operation, "versioning": state, "expiry": expiry, "is_undo": is_undo}
 
 
 def _is_settled(operation: Operation) -> bool:

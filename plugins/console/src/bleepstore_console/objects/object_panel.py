@@ -12,7 +12,12 @@ from bleepstore.client import ClientError
 from bleepstore_console.allowance import gather
 from bleepstore_console.objects.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
 from bleepstore_console.objects.markdown_preview import with_html
-from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, read_tags
+from bleepstore_console.objects.object_properties import (
+    SYSTEM_METADATA,
+    Properties,
+    read_tags,
+    unreadable_locks,
+)
 from bleepstore_console.objects.object_query import object_format, object_query
 from bleepstore_console.objects.object_readers import who_can_read
 from bleepstore_console.objects.previews import preview
@@ -81,6 +86,7 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         "encodings": ENCODINGS,
         "delimiters": DELIMITERS,
         "tags": tags,
+        "unreadable_locks": await unreadable_locks(client, bucket, found, version),
         "readers": readers,
         "old_version": version,
         "serves_folder": await visitor.server.serves_folder(client),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
-from bleepstore.client import Client, Object
+from bleepstore.client import Client, ClientError, Object
 
 from bleepstore_console.client_calls import suppress_error
 
@@ -107,6 +107,27 @@ class Properties:
 
 def _version(version: str | None) -> Mapping[str, str]:
     return {"versionId": version} if version else {}
+
+
+async def unreadable_locks(client: Client, bucket: str, head: Object, version: str | None) -> list[str]:
+    """The labels of the locks that cannot be read. HeadObject omits these as if they were not set."""
+    if not head.version:  # locks need versioning
+        return []
+    labels = []
+    for label, resource, header in (
+        ("Lock", "retention", LOCK_MODE),
+        ("Legal hold", "legal-hold", LEGAL_HOLD),
+    ):
+        if header in head.headers:
+            continue
+        try:
+            reply = await client.request("GET", f"/{bucket}/{head.key}", {resource: "", **_version(version)})
+            await reply.aclose()
+        except ClientError as error:
+            has_no_lock = error.status in (400, 404, 501)
+            if not has_no_lock:
+                labels.append(label)
+    return labels
 
 
 async def read_tags(

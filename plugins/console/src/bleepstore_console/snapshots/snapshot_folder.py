@@ -10,6 +10,7 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.folders.entries import is_marker
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.ordering import PAGE
+from bleepstore_console.folders.recovery import expiry_note
 from bleepstore_console.history.past_folder import finish_undo
 from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
@@ -55,6 +56,7 @@ async def plan(visitor: Visitor) -> Response:
         parents=parents(prefix),
         snapshot=snapshot,
         planned=planned,
+        expiry=await expiry_note(visitor, visitor.bucket, [prefix]),
     )
 
 

@@ -96,7 +96,7 @@ async def unfinished(client: Client, bucket: str, prefix: str, key: str | None =
     found: list[Unfinished] = []
     for upload in sorted(uploads, key=lambda upload: str(upload.begun), reverse=True):
         if key in (None, upload.key) and len(found) < MAX_SHOWN:
-            with contextlib.suppress(ClientError):  # it has ended meanwhile, or is of another person
+            with contextlib.suppress(ClientError):  # it has just ended, or belongs to another user
                 found += await _continuable(client, bucket, upload)
     return found
 
