@@ -39,7 +39,7 @@ def copy(s3, bucket):
 
 
 def test_bucket_without_rules_is_shown_as_not_copied(console, bucket):
-    assert "This bucket is not copied" in section(console, bucket)
+    assert "Off A rule copies" in section(console, bucket)
     assert console.post(f"/buckets/{bucket}/settings/replication").status_code == 400
 
 
@@ -48,9 +48,9 @@ def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, c
     older = s3.put_object(Bucket=bucket, Key="a/1", Body=b"old")["VersionId"]
     for key in ("a/1", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"new")
-    wait_for(lambda: "Up to date" in section(console, bucket))
-    expected = f"Edit as XML <b>rule Up to date copies names that begin with a/ to {copy} Edit Pause Remove"
-    assert section(console, bucket) == expected
+    wait_for(lambda: "Nothing pending" in section(console, bucket))
+    expected = f"<b>rule Nothing pending copies names that begin with a/ to {copy} Edit Pause Remove"
+    assert section(console, bucket).endswith(expected)
     assert panel(console, bucket, object="a/1", version=older) == "Copied (COMPLETED)"
     assert panel(console, copy, object="a/1") == "A copy from another bucket (REPLICA)"
     assert panel(console, bucket, object="other") == ""

@@ -58,12 +58,12 @@ def test_public_read_is_turned_on_and_off_and_keeps_other_statements(s3, bucket,
 
 
 def test_deleted_objects_are_kept_for_the_days_of_the_form(s3, bucket, page, save):
-    assert "cannot be restored" in page()
+    assert "are not kept" in page("versioning")
     assert "are kept for 12 days" in save("deleted", do="keep", days="12")
     assert s3.get_bucket_versioning(Bucket=bucket)["Status"] == "Enabled"
     assert "Days: enter a whole number" in save("deleted", 400, do="keep", days="many")
     assert "versioning is suspended" in save("deleted", do="off")
-    assert "Versioning is enabled" in save("deleted", do="enable")
+    assert "kept without a time limit" in save("deleted", do="enable")
     assert "versioning is suspended" in save("deleted", do="suspend")
 
 
@@ -259,7 +259,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             wait_for(lambda: accepted in console.get(path).text, lambda: console.get(path).text)
             (id,) = re.findall('name="id" value="([^"]+)"', text)
             console.post(path, data={"do": "delete", "id": id})
-            assert "No program is notified" in console.get(path).text
+            assert "No rules" in console.get(path).text
         finally:
             server.kill()
             target.shutdown()
@@ -272,7 +272,7 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
     server = ServerProcess(tmp_path, settings=settings, forked=False)
     try:
         console, path = sign_in(FIRST, server.start()), "/buckets/images/settings"
-        text = console.get(path).text
+        text = console.get(f"{path}/versioning").text
         assert "Quota" in text
         for absent in ("Lifecycle", "Notifications", "Keep deleted objects for"):
             assert absent not in text

@@ -58,8 +58,8 @@ def titles(page):
 
 def test_all_tabs_open_as_form_and_as_text(tabs):
     names = titles(tabs.open("versioning"))
-    assert (names[:3], len(names)) == (["Versioning", "Policy", "Lifecycle"], 14)
-    for title in names[:-1]:
+    assert (names[:3], len(names)) == (["Summary", "Policy", "Versioning"], 15)
+    for title in names[1:-1]:
         for query in ({}, {"edit": "1"}):
             assert f'aria-current="page">{title}<' in tabs.open(title.lower().replace(" ", "-"), **query)
 
@@ -85,7 +85,7 @@ def test_policy_tab_links_to_the_editor(tabs):
 def test_user_sees_only_the_tabs_that_it_may_read(sign_in_with, bucket):
     user = sign_in_with({"GetBucketWebsite": bucket, "GetBucketLogging": bucket, "ListBucket": bucket})
     page = user.get(f"/buckets/{bucket}/settings").text
-    assert titles(page) == ["Website", "Access log"]
+    assert titles(page) == ["Summary", "Website", "Access log"]
     assert "<button" not in page.partition("<main")[2]
 
 
@@ -144,7 +144,7 @@ def test_replication_rule_is_added_edited_paused_and_removed(s3, bucket, other, 
     assert "Paused the rule" in tabs.send("replication", do="pause", id=id)
     assert stored() == {**rule, "Status": "Disabled"}
     tabs.send("replication", do="resume", id=id)
-    assert "is not copied" in tabs.send("replication", do="remove", id=id)
+    assert "<strong>Off</strong>" in tabs.send("replication", do="remove", id=id)
     tabs.undo()
     assert stored() == rule
     s3.delete_bucket_replication(Bucket=bucket)
@@ -156,7 +156,7 @@ def test_encryption_form_keeps_blocked_types_and_names_what_is_missing(s3, bucke
         return s3.get_bucket_encryption(Bucket=bucket)["ServerSideEncryptionConfiguration"]["Rules"][0]
 
     assert "The server has no root key." in tabs.open("encryption")
-    assert "(SSE-S3)." in tabs.send("encryption", algorithm="AES256", key="ignored")
+    assert "SSE-S3 for new objects" in tabs.send("encryption", algorithm="AES256", key="ignored")
     tabs.send("encryption", algorithm="")
     with pytest.raises(ClientError, match="NotFound"):
         stored()
@@ -191,15 +191,15 @@ def test_inventory_is_added_run_edited_and_removed(s3, bucket, other, tabs):
         "IsEnabled": False,
     }
     assert stored() == inventory | changes
-    assert "has no inventory" in tabs.send("inventory", do="remove", id="all")
+    assert "<strong>Off</strong>" in tabs.send("inventory", do="remove", id="all")
 
 
 def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_in_with):
     log = {"TargetBucket": other, "TargetPrefix": "a/", "TargetObjectKeyFormat": {"SimplePrefix": {}}}
     s3.put_bucket_logging(Bucket=bucket, BucketLoggingStatus={"LoggingEnabled": log})
-    assert f"now logged to {other}/b/" in tabs.send("access-log", do="save", target=other, prefix="b/")
+    assert f"Set to {other}/b/" in tabs.send("access-log", do="save", target=other, prefix="b/")
     assert s3.get_bucket_logging(Bucket=bucket)["LoggingEnabled"] == log | {"TargetPrefix": "b/"}
-    assert "are not logged" in tabs.send("access-log", do="off")
+    assert "<strong>Off</strong>" in tabs.send("access-log", do="off")
     user = Tabs(sign_in_with({"*BucketLogging": bucket}), bucket)
     assert "needs your right s3:PutObject" in user.send("access-log", 400, do="save", target=other)
 

@@ -19,12 +19,16 @@ SCREENS = {
     "default encryption": Screen(f"{SETTINGS}/encryption", "#algorithm"),
     "access log": Screen(f"{SETTINGS}/access-log", "#field-target"),
     "website": Screen(f"{SETTINGS}/website", ".website .badge.good"),
-    "versioning": Screen(SETTINGS, "#keep-days"),
+    "summary": Screen(SETTINGS, ".bucket-summary .is-public"),
+    "summary of a new bucket": Screen("/buckets/plain/settings", ".bucket-summary"),
+    "versioning": Screen(f"{SETTINGS}#deleted", "#keep-days"),
+    "versioning off": Screen("/buckets/plain/settings/versioning", "#keep-days"),
     "old address of the policy": Screen(f"{SETTINGS}#readers", "section#readers"),
 }
 
 
 def fill(s3):
+    s3.create_bucket(Bucket="plain")
     for name in (SITE, "archive"):
         s3.create_bucket(Bucket=name)
         s3.put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})
@@ -51,6 +55,15 @@ def fill(s3):
         "Destination": {"S3BucketDestination": {**archive, "Format": "CSV"}},
     }
     s3.put_bucket_inventory_configuration(Bucket=SITE, Id="daily", InventoryConfiguration=inventory)
+    expiry = {
+        "ID": "drafts",
+        "Status": "Enabled",
+        "Prefix": "drafts/",
+        "NoncurrentVersionExpiration": {"NoncurrentDays": 1},
+    }
+    s3.put_bucket_lifecycle_configuration(Bucket=SITE, LifecycleConfiguration={"Rules": [expiry]})
+    default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(Bucket=SITE, ServerSideEncryptionConfiguration={"Rules": [default]})
     log = {"TargetBucket": "archive", "TargetPrefix": "logs/"}
     s3.put_bucket_logging(Bucket=SITE, BucketLoggingStatus={"LoggingEnabled": log})
 

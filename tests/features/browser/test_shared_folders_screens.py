@@ -23,6 +23,7 @@ SCREENS = {
     "shared folders": Screen("/", ".list.shared", person="anna"),
     "shared folder": Screen("/buckets/{bucket}?prefix=home/anna/", ".path .refused", person="anna"),
     "refused bucket with shared folders": Screen("/buckets/{bucket}", ".list.shared", person="anna"),
+    "summary with one folder": Screen("/buckets/{bucket}/settings", ".is-unknown", person="anna"),
     "nothing shared": Screen("/", ".nothing-shared", person="ben"),
     "rights on a pattern of buckets": Screen("/", ".patterns", person="scanner"),
 }

@@ -29,6 +29,8 @@ class ConsoleServer(ABC):
     """Whether the server has the admin API and the other calls of BleepStore."""
     checks_drafts = True
     """Whether SimulatePrincipalPolicy uses a policy that is not saved. Earlier releases ignore it."""
+    is_test_restore = False
+    """Whether the store is known to be a test restore. Only administrators can learn that by HTTP."""
     has_select = False
     """Whether the server can run queries with SelectObjectContent."""
     disabled_features: frozenset[str] = frozenset()

@@ -38,6 +38,7 @@ class OwnServer(ConsoleServer):
         region = services.settings.server.region.partition(",")[0].strip()
         if region not in ("", ANY_REGION):
             self.region = region
+        self.is_test_restore = services.is_trial
         self.disabled_features = services.disabled_features
         if not services.objects.keeps_versions:
             self.disabled_features |= NEED_VERSIONS

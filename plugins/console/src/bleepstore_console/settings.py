@@ -1,4 +1,4 @@
-"""The settings of a bucket, in tabs. Each tab has a form, and its document as text one click away.
+"""The settings of a bucket: a summary, and tabs. Each tab has a form, and can show its document as text.
 
 A form has a digest of the setting that its page showed. If the setting has changed since, nothing is saved,
 and the page says so. S3 has no conditional writes of these documents, so a change within the same request is
@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 from typing import Any
 
-from bleepstore.client import ClientError
+from bleepstore.client import Client, ClientError
 from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 
@@ -20,10 +20,13 @@ from bleepstore_console.forms import SMALL_FORM, FormLimits
 from bleepstore_console.notices import Undo
 from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
-from bleepstore_console.sections import deletion, lifecycle_rules, website
+from bleepstore_console.sections import deletion, lifecycle_rules, summary, website
+from bleepstore_console.sections.cached_reads import with_cached_reads
 from bleepstore_console.sections.documents import read_text, write_text
 from bleepstore_console.sections.form_values import MAX_DAYS, Entered, text
+from bleepstore_console.sections.store_facts import read_store_facts
 from bleepstore_console.sections.tabs import SECTIONS, Section, section_of
+from bleepstore_console.sidebar import places
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_TEXT = 1024 * 1024
@@ -36,6 +39,8 @@ NOT_READABLE = (400, 403, 404, 405, 501)
 CHANGED = "SettingChanged"
 REMOVALS = ("delete", "off", "remove")
 """Buttons whose message offers Undo."""
+OWN_STATE = ("readers", "website")
+"""The sections whose tabs show their state in more detail than the summary, and do not repeat it."""
 MAX_UNDO = 64 * 1024
 """Characters of a document that the session keeps for that."""
 
@@ -109,26 +114,33 @@ async def delete(visitor: Visitor) -> Response:
 async def show(
     visitor: Visitor, *, problem: ClientError | None = None, form: FormData | None = None, requested: str = ""
 ) -> Response:
-    """One tab, and links to all that the visitor may read.
+    """The summary or one tab, and links to all tabs that the visitor may read.
 
     ``problem``: why a setting was not changed. ``form``: the fields that the visitor sent for it.
     """
     bucket = visitor.bucket
     requested = requested or _requested_tab(visitor)
     wanted = section_of(requested)
-    # Before the state: if a setting changes between both reads, its form is refused.
-    readable = await _readable(visitor)
+    # The digest of a form and the state that it shows come from the same replies.
+    client = with_cached_reads(visitor.client)
+    # On the first page of a session, this learns which features a remote server has.
+    await places(visitor.server, client, visitor.session.notes)
+    readable = await _readable(visitor, client)
+    store = await read_store_facts(visitor.server, client)
     allowed = await allowed_actions(visitor.client, bucket)
     may_delete = bool(readable) and "s3:DeleteBucket" in allowed
     is_deletion = requested == DELETE and may_delete
-    section = wanted if wanted in readable else None if is_deletion else next(iter(readable), None)
-    if requested and not is_deletion and section is not wanted and problem is None:
+    section = wanted if wanted in readable else None
+    if requested and not is_deletion and section is None and problem is None:
         return RedirectResponse(address(f"/buckets/{bucket}/settings"), 303)
-    values: dict[str, Any] = {}
+    values: dict[str, Any] = {"summary": None, "present": None}
     if section is not None:
-        form = form if section is wanted else None
-        values = await _tab_values(visitor, section, readable[section], form)
-        values["may"] = not section.right or section.right in allowed
+        values |= await _tab_values(visitor, client, section, readable[section], form)
+        values["may"] = not section.permission or section.permission in allowed
+        if section.name not in OWN_STATE:
+            values["present"] = await summary.present_value(section, client, bucket, store)
+    elif not is_deletion:
+        values["summary"] = await summary.rows(client, bucket, store)
     return await visitor.page(
         "settings.html",
         problem.status or 502 if problem else 200,
@@ -137,7 +149,7 @@ async def show(
         section=section,
         may_delete=may_delete,
         snapshots=await deletion.count_snapshots(visitor) if is_deletion else 0,
-        serves_folder=is_deletion and await visitor.server.serves_folder(visitor.client),
+        store=store,
         problem=problem,
         is_conflict=problem is not None and problem.code == CHANGED,
         permissions=allowed,
@@ -152,12 +164,12 @@ def _requested_tab(visitor: Visitor) -> str:
     return str(visitor.request.path_params.get("section", by_query))
 
 
-async def _readable(visitor: Visitor) -> dict[Section, str | None]:
+async def _readable(visitor: Visitor, client: Client) -> dict[Section, str | None]:
     """The sections that the visitor may read, each with its stored text. ``None``: the server failed."""
 
     async def read(section: Section) -> dict[Section, str | None]:
         try:
-            return {section: await section.stored(visitor.client, visitor.bucket)}
+            return {section: await section.stored(client, visitor.bucket)}
         except ClientError as error:
             if error.code in ("NoSuchBucket", *SIGNED_OUT):
                 raise
@@ -168,10 +180,9 @@ async def _readable(visitor: Visitor) -> dict[Section, str | None]:
 
 
 async def _tab_values(
-    visitor: Visitor, section: Section, stored: str | None, form: FormData | None
+    visitor: Visitor, client: Client, section: Section, stored: str | None, form: FormData | None
 ) -> dict[str, Any]:
     bucket = visitor.bucket
-    client = visitor.client
     query = visitor.query
     stored = await section.stored(client, bucket) if stored is None else stored
     state = await section.read(client, bucket)
@@ -182,7 +193,10 @@ async def _tab_values(
         days = query.get("days", "1")
         is_number = days.isascii() and days.isdecimal() and len(days) < 9
         days = min(max(int(days), 1), MAX_DAYS) if is_number else 1
-        values["check"] = await lifecycle_rules.check(client, bucket, days, disabled="disabled" in query)
+        # The replies of the check can be large, so they are not cached.
+        values["check"] = await lifecycle_rules.check(
+            visitor.client, bucket, days, disabled="disabled" in query
+        )
     elif section.name == "website":
         values["links"] = []
         with suppress_error(*NOT_READABLE):

@@ -13,9 +13,11 @@ from bleepstore.client import Client
 from starlette.datastructures import FormData
 
 from bleepstore_console.policies.examples import objects_with_prefix
-from bleepstore_console.sections.destinations import bucket_names, destination
+from bleepstore_console.sections.destinations import bucket_names, destination, missing_destinations
 from bleepstore_console.sections.documents import LOGGING, child, read_element, texts, write_element
 from bleepstore_console.sections.form_values import key_part, text
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts
 
 
 class AccessLog(NamedTuple):
@@ -46,6 +48,15 @@ async def read(client: Client, bucket: str) -> AccessLog:
     return AccessLog(bucket, target, prefix, await bucket_names(client))
 
 
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    log = await read(client, bucket)
+    if not log.target:
+        return PresentValue("off", "Off")
+    notes = ["Lines arrive after some minutes, if the destination accepts them."]
+    warnings = await missing_destinations(client, [log.target])
+    return PresentValue("on", f"Set to {log.target}/{log.prefix}", notes, warnings)
+
+
 async def change(client: Client, bucket: str, form: FormData) -> str:
     """Set the destination, or with the button ``off`` end the log. Grants and the format of keys stay."""
     if text(form, "do") == "off":
@@ -58,4 +69,4 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
     prefix = child(root, "LoggingEnabled/TargetPrefix")
     prefix.text = key_part(form, "prefix", prefix.text or "")
     await write_element(client, bucket, LOGGING, root)
-    return f"Requests are now logged to {target}/{prefix.text}"
+    return f"Set the destination of the access log to {target}/{prefix.text}"

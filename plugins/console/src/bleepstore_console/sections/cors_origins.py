@@ -18,6 +18,8 @@ from bleepstore_console.sections.documents import (
     write_element,
 )
 from bleepstore_console.sections.form_values import invalid, text
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts, server_setting
 
 METHODS = ("DELETE", "GET", "HEAD", "POST", "PUT")
 MAX_ORIGINS = 2000
@@ -35,6 +37,25 @@ async def read(client: Client, bucket: str) -> Origins:
     root = await read_element(client, bucket, CORS)
     rules = [] if root is None else root.findall("CORSRule")
     return Origins(texts(root, "CORSRule/AllowedOrigin"), all(map(_is_simple, rules)) and len(rules) < 2)
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    origins = (await read(client, bucket)).origins
+    if origins:
+        return _allowed_origins(origins)
+    defaults = await server_setting(client, "server.cors_origins") if store.is_bleepstore else None
+    if defaults is None:
+        return PresentValue("off", "No rules", ["Whether the server allows origins by default is unknown."])
+    if not defaults:
+        return PresentValue("off", "No rules")
+    note = f"The bucket has no rules, so server.cors_origins applies: {', '.join(defaults)}"
+    return PresentValue("on", "Default of the server", [note])
+
+
+def _allowed_origins(origins: list[str]) -> PresentValue:
+    if "*" in origins:
+        return PresentValue("on", "All origins")
+    return PresentValue("on", "Selected origins", entries=list(dict.fromkeys(origins)))
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:

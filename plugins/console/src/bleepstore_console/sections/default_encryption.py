@@ -22,10 +22,13 @@ from bleepstore_console.sections.documents import (
     write_element,
 )
 from bleepstore_console.sections.form_values import invalid, text
+from bleepstore_console.sections.present_value import PresentValue, or_unknown
+from bleepstore_console.sections.store_facts import StoreFacts, server_setting
 
 DEFAULT = "ApplyServerSideEncryptionByDefault"
 SSE_S3 = "AES256"
 ALGORITHMS = ("", SSE_S3, "aws:kms", "aws:kms:dsse")
+NAMES = {SSE_S3: "SSE-S3", "aws:kms": "SSE-KMS", "aws:kms:dsse": "DSSE-KMS"}
 NO_ANSWER = (400, 403, 404, 405, 501)
 
 
@@ -33,6 +36,7 @@ class ServerKeys(NamedTuple):
     """What administrators can learn about the keys of the server."""
 
     has_root_key: bool
+    has_key_service: bool
     is_disk_encrypted: bool
     fault: str
     """Why the keys cannot be used now."""
@@ -66,8 +70,67 @@ async def read(client: Client, bucket: str) -> Encryption:
         "".join(texts(root, f"Rule/{DEFAULT}/SSEAlgorithm")),
         "".join(texts(root, f"Rule/{DEFAULT}/KMSMasterKeyID")),
         "SSE-C" in texts(root, "Rule/BlockedEncryptionTypes/EncryptionType"),
-        await _server_keys(client),
+        await or_unknown(_server_keys(client)),
     )
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    state = await read(client, bucket)
+    value = await _describe_default(client, state, store)
+    if state.blocks_customer_keys:
+        return value._replace(notes=[*value.notes, "Keys of clients (SSE-C) are refused."])
+    return value
+
+
+async def _describe_default(client: Client, state: Encryption, store: StoreFacts) -> PresentValue:
+    keys = state.keys
+    has_root_key = keys is not None and keys.has_root_key
+    # A root key encrypts all new objects, but in MinIO's dialect the bucket reports no default.
+    algorithm = state.algorithm or (SSE_S3 if has_root_key else "")
+    if store.serves_folder:
+        return PresentValue(
+            "unavailable", "Not by this server", ["It stores plain files in the served folder."]
+        )
+    trusts_storage = store.is_bleepstore and await server_setting(client, "storage.encrypted_at_rest")
+    if algorithm in ("", SSE_S3) and trusts_storage and not has_root_key:
+        note = (
+            "The server reports SSE-S3, but does not encrypt these objects. "
+            "It relies on storage.encrypted_at_rest, which it cannot verify."
+        )
+        return PresentValue("unavailable", "Left to the storage", [note])
+    if not algorithm and keys is None:
+        return PresentValue("off", "No default", ["Whether the storage encrypts objects anyway is unknown."])
+    if not algorithm:
+        return PresentValue("off", "Off", ["New objects are encrypted only if the client requests it."])
+    notes = [f"The key is {state.kms_key}."] if state.kms_key else []
+    notes.append("Existing objects might not be encrypted.")
+    name = NAMES.get(algorithm, algorithm)
+    if store.is_gateway:
+        notes.append("The gateway leaves the encryption to its cloud.")
+    elif store.is_bleepstore and keys is None:
+        notes.append("Whether this protects the data on the disk is unknown.")
+        return PresentValue("on", f"Reported as {name}", notes)
+    return PresentValue("on", f"{name} for new objects", notes, _key_warnings(state))
+
+
+def _key_warnings(state: Encryption) -> list[str]:
+    keys = state.keys
+    if keys is None:
+        return []
+    warnings = []
+    if keys.fault:
+        warnings.append(f"The server cannot use its keys: {keys.fault}")
+    uses_key_service = keys.has_key_service and state.algorithm != SSE_S3
+    if not keys.has_root_key and not uses_key_service:
+        warnings.append(
+            "Without a root key, anyone with the data directory or a copy of it can read the objects."
+        )
+    if state.is_key_unlisted:
+        warnings.append(
+            f"The key {state.kms_key} is not in encryption.kms_keys. "
+            "If the server does not have it, uploads to this bucket fail."
+        )
+    return warnings
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
@@ -108,5 +171,11 @@ async def _server_keys(client: Client) -> ServerKeys | None:
             names += filter(
                 None, (settings[f"encryption.{name}"]["value"] for name in ("kms_key", "root_kms_key"))
             )
-        return ServerKeys(state["root_key"] is not None, is_disk_encrypted, state.get("fault", ""), names)
+        return ServerKeys(
+            state["root_key"] is not None,
+            state["kms"] != "local",
+            is_disk_encrypted,
+            state.get("fault", ""),
+            names,
+        )
     return None

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from bleepstore.client import Client
+from collections.abc import Iterable
+
+from bleepstore.client import Client, ClientError
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.sections.form_values import invalid, text
+
+MAX_CHECKED = 20
 
 
 async def bucket_names(client: Client) -> list[str] | None:
@@ -17,6 +21,19 @@ async def bucket_names(client: Client) -> list[str] | None:
     with suppress_error(403):
         return [bucket.name for bucket in await client.list_buckets()]
     return None
+
+
+async def missing_destinations(client: Client, names: Iterable[str]) -> list[str]:
+    """A warning for each of the first buckets that is known not to exist."""
+    warnings = []
+    # The list of buckets cannot decide this, because it lacks those of other accounts.
+    for name in sorted(set(names))[:MAX_CHECKED]:
+        try:
+            await client.document("GET", f"/{name}", {"location": ""})
+        except ClientError as error:
+            if error.code == "NoSuchBucket":
+                warnings.append(f"The destination {name} does not exist, so nothing arrives there.")
+    return warnings
 
 
 def destination(form: FormData) -> str:

@@ -34,7 +34,7 @@ class Document(NamedTuple):
 
     query: str
     action: str = ""
-    """The permission to change it. Without this right, the visitor sees no forms."""
+    """The permission to change it. Without this permission, the visitor sees no forms."""
     is_json: bool = False
     is_removable: bool = True
     """Whether it has a Delete operation. Others are changed by another document."""

@@ -9,10 +9,11 @@ from typing import NamedTuple
 from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.sections.destinations import bucket_names, destination
+from bleepstore_console.sections.destinations import bucket_names, destination, missing_destinations
 from bleepstore_console.sections.documents import (
     child,
     is_true,
@@ -23,8 +24,10 @@ from bleepstore_console.sections.documents import (
     xml_text,
 )
 from bleepstore_console.sections.form_values import invalid, key_part, text
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts
 
-RIGHT = "s3:PutInventoryConfiguration"
+PERMISSION = "s3:PutInventoryConfiguration"
 MAX_PAGES = 10
 """S3 has at most 1,000 configurations in a bucket, and lists 100 in a page."""
 DESTINATION = "Destination/S3BucketDestination"
@@ -74,6 +77,19 @@ async def read(client: Client, bucket: str) -> Inventories:
 
 async def stored(client: Client, bucket: str) -> str:
     return "".join(map(xml_text, await _elements(client, bucket)))
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    reports = [_inventory(element) for element in await _elements(client, bucket)]
+    enabled = [report for report in reports if report.is_enabled]
+    if not enabled:
+        return PresentValue("off", "Paused" if reports else "Off")
+    return PresentValue(
+        "on",
+        f"{counted(len(enabled), 'report')} scheduled",
+        entries=[f"{report.frequency}, to {report.target}/{report.target_prefix}" for report in enabled],
+        warnings=await missing_destinations(client, [report.target for report in enabled]),
+    )
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:

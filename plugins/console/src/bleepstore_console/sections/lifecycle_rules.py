@@ -8,16 +8,31 @@ from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client, ClientError
 from bleepstore.http.dates import parse_iso_time
-from bleepstore.terminal import format_time
+from bleepstore.terminal import counted, format_time
 from starlette.datastructures import FormData
 
-from bleepstore_console.sections.documents import LIFECYCLE, new_element, read_element, texts, write_element
+from bleepstore_console.sections.documents import (
+    LIFECYCLE,
+    VERSIONING,
+    new_element,
+    read_element,
+    texts,
+    write_element,
+)
 from bleepstore_console.sections.form_values import invalid, number, text
+from bleepstore_console.sections.present_value import PresentValue, or_unknown
+from bleepstore_console.sections.store_facts import StoreFacts
 
 CHECK_TIMEOUT = 2.0
 """Seconds after which the check of a bucket stops. It says then how far it came."""
 SHOWN = 3
 """Keys that are named for each action."""
+REMOVE_ALL_VERSIONS = (
+    "Expiration[ExpiredObjectAllVersions='true']",
+    "DelMarkerExpiration",
+    "AllVersionsExpiration",
+)
+"""MinIO's actions that remove an object with all its versions."""
 
 
 class ShownLifecycleRule(NamedTuple):
@@ -27,6 +42,14 @@ class ShownLifecycleRule(NamedTuple):
     is_enabled: bool
     filter: str
     actions: list[str]
+    deletes_objects: bool
+    version_days: int | None
+    """The fewest days after which it can remove an older version. ``None``: it removes none."""
+
+    @property
+    def effect(self) -> str:
+        selection = f"only objects {self.filter}" if self.filter else "whole bucket"
+        return f"{', '.join(self.actions) or 'has actions that only the XML shows'}: {selection}"
 
 
 class Removal(NamedTuple):
@@ -55,10 +78,53 @@ async def read(client: Client, bucket: str) -> list[ShownLifecycleRule]:
     rules = [] if root is None else root.findall("Rule")
     return [
         ShownLifecycleRule(
-            rule.findtext("ID") or "", rule.findtext("Status") == "Enabled", _filter(rule), _actions(rule)
+            rule.findtext("ID") or "",
+            rule.findtext("Status") == "Enabled",
+            _filter(rule),
+            _actions(rule),
+            deletes_objects=bool(texts(rule, "Expiration/Days") or texts(rule, "Expiration/Date")),
+            version_days=_version_days(rule),
         )
         for rule in rules
     ]
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    rules = await read(client, bucket)
+    enabled = [rule for rule in rules if rule.is_enabled]
+    notes = await _time_limit_notes(client, bucket, store)
+    if not rules:
+        return PresentValue("off", "No rules", notes)
+    if not enabled:
+        return PresentValue("off", f"{counted(len(rules), 'rule')}, turned off", notes)
+    headline = f"{counted(len(enabled), 'rule')} on"
+    if len(enabled) < len(rules):
+        headline += f", {len(rules) - len(enabled):,} off"
+    if any(rule.deletes_objects for rule in enabled):
+        versioning = await or_unknown(read_element(client, bucket, VERSIONING))
+        if store.serves_folder:
+            notes.append("Expiry deletes the real files in the served folder.")
+        elif versioning is not None and versioning.findtext("Status") != "Enabled":
+            notes.append("Without versioning, expired objects are deleted permanently.")
+    entries = [rule.effect[0].upper() + rule.effect[1:] for rule in enabled]
+    return PresentValue("on", headline, notes, entries=entries)
+
+
+async def _time_limit_notes(client: Client, bucket: str, store: StoreFacts) -> list[str]:
+    """The time limit for deleted objects acts like a rule, but S3 does not list it."""
+    if not store.is_bleepstore or not store.keeps_versions or store.why_inactive("lifecycle"):
+        return []
+    limit = await or_unknown(client.admin("GET", "buckets", bucket, "keep-deleted"))
+    if limit is None:
+        return ["Whether a time limit removes older versions is unknown."]
+    if limit["days"]:
+        return [
+            f"The time limit under Versioning removes older versions after {counted(limit['days'], 'day')}."
+        ]
+    if limit["versioning"] == "Suspended":
+        # A limit that was turned off still applies to the existing versions, and the call does not report it.
+        return ["If the bucket had a time limit for deleted objects, it still removes older versions."]
+    return []
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
@@ -156,7 +222,7 @@ def _actions(rule: Element) -> list[str]:
     actions = []
     for path, words in (
         ("Expiration/Days", "deletes objects {} days after their last change"),
-        ("Expiration/Date", "deletes objects at {}"),
+        ("Expiration/Date", "deletes objects, even new ones, from {} on"),
         ("NoncurrentVersionExpiration/NoncurrentDays", "removes older versions after {} days"),
         ("NoncurrentVersionExpiration/NewerNoncurrentVersions", "keeps the newest {} older versions"),
         ("AbortIncompleteMultipartUpload/DaysAfterInitiation", "removes unfinished uploads after {} days"),
@@ -168,7 +234,22 @@ def _actions(rule: Element) -> list[str]:
         ]
     if "true" in texts(rule, "Expiration/ExpiredObjectDeleteMarker"):
         actions.append("removes delete markers without older versions")
+    if _removes_all_versions(rule):
+        actions.append("removes all versions of expired objects")
     return [action.replace(" 1 days", " 1 day") for action in actions]
+
+
+def _version_days(rule: Element) -> int | None:
+    if _removes_all_versions(rule):
+        return 0
+    expiration = rule.find("NoncurrentVersionExpiration")
+    if expiration is None:
+        return None
+    return int(expiration.findtext("NoncurrentDays") or 0)
+
+
+def _removes_all_versions(rule: Element) -> bool:
+    return any(rule.find(path) is not None for path in REMOVE_ALL_VERSIONS)
 
 
 def _date(text: str) -> str:

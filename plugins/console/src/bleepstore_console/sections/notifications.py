@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import NamedTuple
 from xml.etree.ElementTree import Element
 
-from bleepstore.client import Client, ClientError
+from bleepstore.client import Client
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.sections.documents import (
@@ -17,6 +18,8 @@ from bleepstore_console.sections.documents import (
     write_element,
 )
 from bleepstore_console.sections.form_values import invalid, text
+from bleepstore_console.sections.present_value import PresentValue, or_unknown
+from bleepstore_console.sections.store_facts import StoreFacts
 
 KINDS = {
     "QueueConfiguration": "Queue",
@@ -41,6 +44,7 @@ class Target(NamedTuple):
     """``""``: nothing was delivered yet."""
     answered: datetime | None
     waiting: int
+    is_failing: bool
 
 
 class ShownNotificationRule(NamedTuple):
@@ -58,7 +62,8 @@ class Notifications(NamedTuple):
     """The state of the section."""
 
     rules: list[ShownNotificationRule]
-    targets: list[Target]
+    targets: list[Target] | None
+    """``None``: they could not be read. Only administrators see them."""
     event_kinds: dict[str, str]
 
 
@@ -73,12 +78,32 @@ async def read(client: Client, bucket: str) -> Notifications:
             (rule.findtext("Name") or "").lower(): rule.findtext("Value") or ""
             for rule in element.iterfind("Filter/S3Key/FilterRule")
         }
-        target = next((one for one in targets if one.arn.split(":")[4:] == arn.split(":")[4:]), None)
+        target = next((one for one in targets or () if one.arn.split(":")[4:] == arn.split(":")[4:]), None)
         events = [EVENTS.get(event, event) for event in texts(element, "Event")]
         prefix = filters.get("prefix", "")
         suffix = filters.get("suffix", "")
         rules.append(ShownNotificationRule(element.findtext("Id") or "", arn, events, prefix, suffix, target))
     return Notifications(rules, targets, EVENTS)
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    state = await read(client, bucket)
+    entries = []
+    warnings = set()
+    for rule in state.rules:
+        name = rule.target.name if rule.target else rule.arn
+        selection = f" named {rule.prefix}*{rule.suffix}" if rule.prefix or rule.suffix else ""
+        entries.append(f"To {name}, for objects{selection}: {', '.join(rule.events)}")
+        if rule.target is None and state.targets is not None:
+            warnings.add(f"The target {name} is not configured, so it gets no events.")
+        elif rule.target is not None and rule.target.is_failing:
+            warnings.add(f"Deliveries to {name} are failing.")
+    if texts(await read_element(client, bucket, NOTIFICATIONS), "EventBridgeConfiguration"):
+        entries.append("To Amazon EventBridge")
+    if not entries:
+        return PresentValue("off", "No rules")
+    notes = ["Whether the events are delivered is unknown."] if state.targets is None else []
+    return PresentValue("on", counted(len(entries), "rule"), notes, sorted(warnings), entries)
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
@@ -96,11 +121,10 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
     return "Deleted the notification." if text(form, "do") == "delete" else "Added the notification."
 
 
-async def _targets(client: Client) -> list[Target]:
-    try:
-        found: list[dict[str, Any]] = (await client.admin("GET", "events", "targets"))["targets"]
-    except ClientError:  # only administrators see them
-        return []
+async def _targets(client: Client) -> list[Target] | None:
+    reply = await or_unknown(client.admin("GET", "events", "targets"))
+    if reply is None:
+        return None
     return [
         Target(
             target["name"],
@@ -108,8 +132,9 @@ async def _targets(client: Client) -> list[Target]:
             target["answer"] or "",
             datetime.fromisoformat(target["answered"]) if target["answered"] else None,
             target["waiting_events"],
+            is_failing=bool(target.get("failing_since")),
         )
-        for target in found
+        for target in reply["targets"]
     ]
 
 

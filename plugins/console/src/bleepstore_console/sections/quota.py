@@ -5,9 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from bleepstore.client import Client
+from bleepstore.terminal import counted, format_bytes
 from starlette.datastructures import FormData
 
 from bleepstore_console.sections.form_values import byte_size, exact_size, number
+from bleepstore_console.sections.present_value import PresentValue, or_unknown
+from bleepstore_console.sections.store_facts import StoreFacts
 
 LARGEST = 2**62
 
@@ -21,6 +24,47 @@ async def read(client: Client, bucket: str) -> dict[str, Any]:
 async def stored(client: Client, bucket: str) -> str:
     usage = await client.admin("GET", "buckets", bucket)
     return f"{usage['max_bytes']} {usage['max_objects']}"
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    if not store.is_bleepstore:
+        return PresentValue("unknown", "Unknown", ["The S3 API does not report quotas."])
+    usage = await read(client, bucket)
+    notes = [f"The bucket has {counted(usage['objects'], 'object')} with {format_bytes(usage['bytes'])}."]
+    warnings = ["The quota of the bucket is used up."] if _is_used_up(usage) else []
+    if usage["max_bytes"] is not None:
+        notes.append("Metadata and unfinished uploads also count.")
+    account = await or_unknown(_account(client, usage["owner"]))
+    if account is None:
+        notes.append("The quota of its account is unknown.")
+    elif _limits(account):
+        notes.append(f"All buckets of its account share a quota of {_limits(account)}.")
+        if _is_used_up(account):
+            warnings.append("The quota of the account is used up.")
+    if not _limits(usage):
+        return PresentValue("off", "No bucket quota", notes, warnings)
+    if not store.keeps_versions:
+        notes.append("The quota limits only the writes through this server.")
+    return PresentValue("on", _limits(usage), notes, warnings)
+
+
+async def _account(client: Client, owner: str) -> dict[str, Any] | None:
+    accounts = (await client.admin("GET", "accounts"))["accounts"]
+    return next((account for account in accounts if account["id"] == owner), None)
+
+
+def _limits(usage: dict[str, Any]) -> str:
+    limits = []
+    if usage["max_bytes"] is not None:
+        limits.append(format_bytes(usage["max_bytes"]))
+    if usage["max_objects"] is not None:
+        limits.append(counted(usage["max_objects"], "object"))
+    return " and ".join(limits)
+
+
+def _is_used_up(usage: dict[str, Any]) -> bool:
+    used = {"max_bytes": usage["bytes"] + usage["part_bytes"], "max_objects": usage["objects"]}
+    return any(usage[limit] is not None and amount >= usage[limit] for limit, amount in used.items())
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:

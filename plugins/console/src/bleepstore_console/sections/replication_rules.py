@@ -36,6 +36,11 @@ class ShownReplicationRule(NamedTuple):
         return duration(self.lag)
 
     @property
+    def is_target_failing(self) -> bool:
+        """Whether the last request to the target failed, even if no version waits now."""
+        return self.state in ("down", "refusing")
+
+    @property
     def warning(self) -> str:
         """Why the rule needs attention, or ``""``."""
         if self.failed and self.state == "refusing":

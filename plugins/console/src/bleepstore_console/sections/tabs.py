@@ -25,6 +25,8 @@ from bleepstore_console.sections import (
     website,
 )
 from bleepstore_console.sections.documents import Document, read_text
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts
 
 
 class Section(NamedTuple):
@@ -36,7 +38,7 @@ class Section(NamedTuple):
     noun: str
     """The noun in messages such as "Saved the NOUN"."""
     module: ModuleType
-    """It has ``read`` and ``change``, and ``stored`` if the setting is more than ``document``."""
+    """It has ``read``, ``describe`` and ``change``, and ``stored`` if ``document`` is only a part."""
     document: Document | None = None
     """The document that can be edited as text."""
     feature: str = ""
@@ -48,13 +50,18 @@ class Section(NamedTuple):
         return self.title.lower().replace(" ", "-")
 
     @property
-    def right(self) -> str:
+    def permission(self) -> str:
         """The action without which the visitor sees no forms. Empty: the permission to read suffices."""
-        return self.document.action if self.document else getattr(self.module, "RIGHT", "")
+        return self.document.action if self.document else getattr(self.module, "PERMISSION", "")
 
     async def read(self, client: Client, bucket: str) -> Any:
         """Read the setting, which the template gets as ``state``."""
         return await self.module.read(client, bucket)
+
+    async def describe(self, client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+        """The stored value in words. Raises ClientError."""
+        value: PresentValue = await self.module.describe(client, bucket, store)
+        return value
 
     async def change(self, client: Client, bucket: str, form: FormData) -> str:
         """Apply a form, and return the short message. Raises ClientError."""
@@ -67,12 +74,16 @@ class Section(NamedTuple):
         return await read_text(client, bucket, self.document)
 
 
+POLICY_SECTION = Section("readers", "Policy", "policy", public_read, documents.POLICY)
+"""It has no ``describe``: the summary has the two rows of ``bucket_access`` instead."""
 SECTIONS = (
+    POLICY_SECTION,
     Section(
         "deleted", "Versioning", "versioning settings", deleted_objects, documents.VERSIONING, "versioning"
     ),
-    Section("readers", "Policy", "policy", public_read, documents.POLICY),
     Section("lifecycle", "Lifecycle", "lifecycle rules", lifecycle_rules, documents.LIFECYCLE, "lifecycle"),
+    Section("encryption", "Encryption", "default encryption", default_encryption, documents.ENCRYPTION),
+    Section("lock", "Object lock", "object lock settings", object_lock, documents.LOCK, "object_lock"),
     Section(
         "replication",
         "Replication",
@@ -81,8 +92,6 @@ SECTIONS = (
         documents.REPLICATION,
         "replication",
     ),
-    Section("encryption", "Encryption", "default encryption", default_encryption, documents.ENCRYPTION),
-    Section("lock", "Object lock", "object lock settings", object_lock, documents.LOCK, "object_lock"),
     Section("quota", "Quota", "quota", quota),
     Section("website", "Website", "website settings", website, documents.WEBSITE, "websites"),
     Section("cors", "CORS", "CORS rules", cors_origins, documents.CORS, "cors"),

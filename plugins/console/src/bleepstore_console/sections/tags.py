@@ -5,10 +5,13 @@ from __future__ import annotations
 from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.sections.documents import TAGS, new_element, read_element, write_element
 from bleepstore_console.sections.form_values import named_values
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts
 
 
 async def read(client: Client, bucket: str) -> list[tuple[str, str]]:
@@ -16,6 +19,13 @@ async def read(client: Client, bucket: str) -> list[tuple[str, str]]:
     root = await read_element(client, bucket, TAGS)
     tags = [] if root is None else root.findall("TagSet/Tag")
     return [(tag.findtext("Key") or "", tag.findtext("Value") or "") for tag in tags]
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    tags = await read(client, bucket)
+    if not tags:
+        return PresentValue("off", "No tags")
+    return PresentValue("on", counted(len(tags), "tag"), entries=[f"{name}={value}" for name, value in tags])
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:

@@ -28,6 +28,8 @@ from bleepstore_console.sections.documents import (
 )
 from bleepstore_console.sections.form_values import invalid, key_part, text
 from bleepstore_console.sections.policy_grants import Extent
+from bleepstore_console.sections.present_value import PresentValue
+from bleepstore_console.sections.store_facts import StoreFacts
 
 Visibility = Literal["unknown", "public", "partly public", "by ACL", "blocked", "private"]
 
@@ -93,6 +95,15 @@ async def links(client: Client, bucket: str, endpoint: str) -> list[Link]:
             url = f"{api.scheme}://{urlsplit(url).hostname}{port}/"
         addresses.append(Link(url, is_local=True))
     return addresses
+
+
+async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentValue:
+    root = await read_element(client, bucket, WEBSITE)
+    if root is None:
+        return PresentValue("off", "Off")
+    if host := root.findtext("RedirectAllRequestsTo/HostName"):
+        return PresentValue("on", f"Redirects to {host}")
+    return PresentValue("on", "On", [f"The index document is {root.findtext('IndexDocument/Suffix')}."])
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
