@@ -132,3 +132,19 @@ def test_user_without_the_action_for_details_gets_the_rest(sign_in, server, page
     for text in (page, rows):
         assert (f"{bucket}/k" in text, "private" in text) == (True, False)
         assert "Query and headers need the action bleepstore:TraceRequests." in text
+
+
+def test_failed_request_has_its_error_code_in_page_and_live_rows(console, page_with, s3, bucket):
+    with pytest.raises(s3.exceptions.NoSuchKey):
+        s3.get_object(Bucket=bucket, Key="missing")
+    query = {"in": bucket, "errors": "1"}
+    cell = '<td class="error-code">NoSuchKey</td>'
+    assert cell in page_with("/missing", **query)
+    assert cell in console.get("/activity/new", params=query).json()["rows"]
+
+
+def test_deletion_with_refused_key_has_its_error_code(page_with, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="key")
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "key", "ETag": "wrong"}]})
+    cell = '<td class="error-code">PreconditionFailed</td>'
+    assert cell in page_with("DeleteObjects", **{"in": bucket})

@@ -112,7 +112,7 @@ def test_other_administrator_sees_no_search_and_no_result(saving, sign_in):
     assert "2026/tax.pdf" in submit(sign_in(of=saving), "search", path="papers")
     user = sign_in(add_user(saving, allow("*"))[1], of=saving)
     page = text_of(user.get("/backups"))
-    assert ("Back up now" in page, "first account's own key" in page, "tax" in page) == (True, True, False)
+    assert ("Back up now" in page, "root credentials" in page, "tax" in page) == (True, True, False)
     forms = {"search": {"path": "papers"}, "copy": {"bucket": "papers", "key": "2026/tax.pdf"}, "cancel": {}}
     for action, fields in forms.items():
         assert user.post(f"/backups/{action}", data=fields).status_code == 403
@@ -163,4 +163,8 @@ def test_trial_says_so_and_makes_no_backup(sign_in, tmp_path):
         page, refusal = text_of(console.get("/backups")), text_of(console.post("/backups/run"))
     finally:
         server.kill()
-    assert ("is a trial" in page, "is a trial" in refusal, "Back up now" in page) == (True, True, False)
+    assert ("is a test restore" in page, "is a trial" in refusal, "Back up now" in page) == (
+        True,
+        True,
+        False,
+    )

@@ -64,10 +64,10 @@ def test_only_a_trial_is_named_at_the_top_of_the_page(console, sign_in, tmp_path
     try:
         trial.start().stop()
         (trial.data / "metadata.db.trial").touch()
-        assert "This store is a trial." in sign_in(of=trial.start()).get("/").text
+        assert "This store is a test restore." in sign_in(of=trial.start()).get("/").text
     finally:
         trial.kill()
-    assert "is a trial" not in console.get("/").text
+    assert "is a test restore" not in console.get("/").text
 
 
 def test_administrator_sees_problem_and_remedy_on_every_page(console, record, bucket):

@@ -38,9 +38,9 @@ def test_administrator_sees_version_disk_and_tasks(console):
 @pytest.mark.full
 def test_time_of_the_last_backup_is_shown(console, server, tmp_path):
     backup = [*command(), "backup", str(server.directory / "data"), str(tmp_path / "copy")]
-    assert facts(console.get("/server").text)["Last backup"].startswith("never")
+    assert facts(console.get("/server").text)["Last backup"] == "none is known"
     subprocess.run(backup, env=environment(), capture_output=True, check=True)
-    assert facts(console.get("/server").text)["Last backup"] == "just now"
+    assert facts(console.get("/server").text)["Last backup"].startswith("just now, on the same disk")
 
 
 def test_other_accounts_do_not_see_the_server(sign_in):
@@ -60,6 +60,11 @@ def test_one_disk_is_shown_once():
     assert [disk.content for disk in disks(one, one)] == ["objects"]
     assert [disk.content for disk in disks(one, other)] == ["objects", "metadata"]
     assert [disk.content for disk in disks({}, other)] == ["metadata"]
+
+
+def test_two_disks_of_one_size_are_both_shown():
+    empty, full = ({"disk_bytes": 1000, "disk_free_bytes": free} for free in (900, 5))
+    assert [disk.free for disk in disks(empty, full)] == [900, 5]
 
 
 def test_age_has_its_largest_unit():

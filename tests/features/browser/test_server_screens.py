@@ -8,6 +8,7 @@ from bleepstore_console.static_files import STATIC
 
 from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
 from tests.support.accounts import FIRST
+from tests.support.commands import run
 from tests.support.encryption import MODES, encrypting_server, key_file
 
 pytestmark = pytest.mark.system
@@ -16,6 +17,8 @@ SCREENS = {
     "overview": Screen("/overview", ".chart rect.server_errors"),
     "overview of a day": Screen("/overview?span=day", ".numbers[open]", "unfold()"),
     "server": Screen("/server", ".disks progress"),
+    "backup on the same disk": Screen("/backups", "#risks a"),
+    "error codes": Screen("/activity", ".failed .error-code"),
     "background tasks": Screen("/server/tasks", ".tasks td"),
     "notification targets": Screen("/notifications", "main [role=alert]", "$('[value=archive]').click()"),
     "encryption keys": Screen("/encryption", ".badge.warning"),
@@ -90,6 +93,9 @@ def store(tmp_path_factory, app):
         s3.put_object(Bucket="long-name-" * 6 + "end", Key="key", Body=os.urandom(90_000))
         server.run("key", "rotate")
         s3.put_object(Bucket="backups", Key="all.tar", Body=os.urandom(300_000), **MODES["kms"])
+        run("backup", server.data, folder / "backup")
+        with pytest.raises(s3.exceptions.ClientError, match="ObjectLockConfigurationNotFoundError"):
+            s3.get_object_lock_configuration(Bucket="photos")
         yield server.console
     finally:
         server.kill()

@@ -28,8 +28,6 @@ class Banner(NamedTuple):
     critical: int = 0
     fault: str = ""
     """Why the server cannot list them."""
-    is_known: bool = False
-    """Whether the server has listed them."""
     is_trial: bool = False
 
     def is_open(self, path: str) -> bool:
@@ -53,7 +51,6 @@ async def banner(client: Client, notes: dict[str, object]) -> Banner:
     return Banner(
         problems=[_for_template(problem) for problem in shown],
         total=len(problems),
-        is_known=True,
         is_trial=status.get("trial", False),
         critical=sum(problem["severity"] == "critical" for problem in problems),
     )

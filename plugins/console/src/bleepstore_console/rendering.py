@@ -70,7 +70,7 @@ def _environment() -> jinja2.Environment:
         lstrip_blocks=True,
     )
     environment.filters.update(size=size, ago=ago, day=day, time=format_time)
-    environment.filters.update(spell_out_durations=spell_out_durations)
+    environment.filters.update(duration=duration, spell_out_durations=spell_out_durations)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
     environment.globals.update(folders_and_objects=folders_and_objects)

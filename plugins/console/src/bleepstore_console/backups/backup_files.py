@@ -9,8 +9,9 @@ from typing import Any
 from bleepstore.client import ClientError
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.backups.backup_jobs import RESULT_AGE, Json, age, parsed_time, shown_job
+from bleepstore_console.backups.backup_jobs import RESULT_AGE, Json, age, shown_job
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.server.protection import parsed_time
 from bleepstore_console.visitor import Visitor, screen
 
 PATH = "/backups"

@@ -8,14 +8,12 @@ from typing import Any
 
 from bleepstore.terminal import counted, format_bytes
 
+from bleepstore_console.server.protection import parsed_time
+
 Json = Mapping[str, Any]
 BUSY = ("waiting", "running", "cancelling")
 RESULT_AGE = timedelta(hours=1)
 """The page shows a result for this long. An older one may say wrong things about the store."""
-
-
-def parsed_time(text: str | None) -> datetime | None:
-    return datetime.fromisoformat(text) if text else None
 
 
 def shown_job(job: Json | None) -> Json | None:

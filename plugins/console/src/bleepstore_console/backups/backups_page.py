@@ -9,10 +9,16 @@ from bleepstore.client import ClientError
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.backups.backup_files import PATH, file_jobs, file_values
-from bleepstore_console.backups.backup_jobs import RESULT_AGE, Json, age, followed, parsed_time, shown_job
+from bleepstore_console.backups.backup_jobs import RESULT_AGE, Json, age, followed, shown_job
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.rendering import render
-from bleepstore_console.server.server_page import backup_target
+from bleepstore_console.server.protection import (
+    backup_target,
+    parsed_time,
+    protection_of,
+    read_status,
+)
+from bleepstore_console.server.risks import backup_risks
 from bleepstore_console.visitor import Visitor, screen
 
 STATUS_AGE = timedelta(seconds=30)
@@ -27,13 +33,16 @@ async def show(visitor: Visitor) -> Response:
     if visitor.wants_data():
         return JSONResponse({"jobs": [followed(job) for job in (run, *(files or {}).values()) if job]})
     run_age = age(run)
-    status = await visitor.client.admin("GET", "status", cached=str(run_age > STATUS_AGE).lower())
+    node = await _node(visitor)
+    status = await read_status(visitor.client, node, cached=run_age > STATUS_AGE)
     target, listed = backup_target(status), await _list(visitor, wait=0)
     return await visitor.page(
         "backups/backups.html",
         target=target,
         next_run=target and parsed_time(target.get("next_run")),
-        last_backup=parsed_time(status["last_backup"]),
+        protection=protection_of(status, node),
+        risks=await backup_risks(visitor, status, node),
+        unlisted_problems=() if node else _backup_problems(status),
         is_trial=bool(status.get("trial")),
         has_only_metadata=(status.get("protection") or {}).get("copies", 1) is None,
         serves_folder="folder" in status,
@@ -74,6 +83,18 @@ async def _list(visitor: Visitor, wait: int | None) -> dict[str, Any]:
         backups = [{**row, "time": parsed_time(row["time"])} for row in rows]
         return {"access": "allowed", "url": reply["url"], "listing": listing, "backups": backups}
     return values
+
+
+async def _node(visitor: Visitor) -> Json:
+    with suppress_error(403):
+        node: Json = await visitor.client.admin("GET", "server")
+        return node
+    return {}
+
+
+def _backup_problems(status: Json) -> list[Json]:
+    """The problems of backups, for a visitor who has no banner because GetServer is refused."""
+    return [problem for problem in status["problems"] if problem["kind"].startswith("backup-")]
 
 
 async def _run(visitor: Visitor) -> Json | None:

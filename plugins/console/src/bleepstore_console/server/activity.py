@@ -34,10 +34,7 @@ async def recorded(visitor: Visitor, after: str, **query: Any) -> dict[str, Any]
     """The requests after a position, the newest first."""
     query |= {"console": 0} | {FILTERS[name]: text for name, text in filters(visitor).items()}
     answer = await _listed(visitor, after=after, limit=MAX_REQUESTS, **query)
-    requests = [
-        {**_as_text(request), "clock": format_time(request["time"], milliseconds=True)}
-        async for request in in_turns(answer["requests"])
-    ]
+    requests = [_row(_as_text(request)) async for request in in_turns(answer["requests"])]
     return {**answer, "requests": requests[::-1], "without_details": WITHOUT_DETAILS.get(answer["refusal"])}
 
 
@@ -54,6 +51,29 @@ async def _listed(visitor: Visitor, **query: Any) -> dict[str, Any]:
             if (refusal := error.code) not in WITHOUT_DETAILS:
                 raise
     return {**await visitor.client.admin("GET", "requests", **query), "refusal": refusal}
+
+
+def _row(request: dict[str, Any]) -> dict[str, Any]:
+    error_code = _error_code(request)
+    # The console asks for settings that a bucket may not have.
+    is_probe = request["status"] == 404 and request.get("console")
+    is_error = request["status"] >= 400 or bool(error_code)
+    return {
+        **request,
+        "clock": format_time(request["time"], milliseconds=True),
+        "error_code": error_code,
+        "has_failed": is_error and not is_probe and request["status"] != 304,
+    }
+
+
+def _error_code(request: dict[str, Any]) -> str:
+    if request["error"]:
+        return str(request["error"])
+    if not request["whole"]:
+        return "(aborted)"
+    # DeleteObjects has the status 200 even if keys are refused.
+    keys = (request.get("details") or {}).get("keys") or ()
+    return ", ".join(sorted({key["error"] for key in keys if key["error"]}))
 
 
 def _as_text(value: Any) -> Any:

@@ -29,7 +29,7 @@ PURPOSES = {
     "jobs": "Run batch jobs",
     "keys": "Protect data keys with the root key",
     "lifecycle": "Apply lifecycle rules",
-    "problems": "Check whether the store is safe",
+    "problems": "Look for problems",
     "provisioning": "Create the buckets of the configuration",
     "quotas": "Report exceeded quotas",
     "repair": "Copy missing files from other nodes",
@@ -43,8 +43,8 @@ PURPOSES = {
 }
 """Tasks of the server and its cluster. Tasks of other plugins are shown with their names."""
 
-STATES = {"runs": "active", "done": "finished", "none in the last round": "no problems found"}
-"""Plainer words for some reports."""
+STATES = {"runs": "active", "done": "not running", "none in the last round": "no problems found"}
+"""Plainer words for some reports. A task also reports ``done`` if it ends without doing its work."""
 
 
 async def show(visitor: Visitor) -> Response:

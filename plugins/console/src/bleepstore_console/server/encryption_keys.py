@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
 PATH = "/encryption"
@@ -37,7 +38,46 @@ async def show(visitor: Visitor) -> Response:
         if keys["encrypts_all"] or keys["data_keys"]:
             with suppress_error(403):
                 notes[COUNTED] = await _count(visitor, Count(Counter(), {}), 0)
-    return await visitor.page("server/encryption_keys.html", keys=keys, counted=notes.get(COUNTED))
+    counted = notes.get(COUNTED)
+    return await visitor.page(
+        "server/encryption_keys.html",
+        keys=keys,
+        counted=counted,
+        new_objects=_new_objects(keys),
+        key_verdict=_key_verdict(keys),
+        objects_verdict=_objects_verdict(keys, counted) if isinstance(counted, Count) else None,
+    )
+
+
+def _new_objects(keys: Mapping[str, Any]) -> str:
+    if keys["encrypts_all"]:
+        return "are all encrypted"
+    if keys["encrypted_at_rest"]:
+        return "are encrypted by the server only with SSE-KMS or SSE-C"
+    return "are encrypted only if the request or the bucket asks for it"
+
+
+def _key_verdict(keys: Mapping[str, Any]) -> Verdict:
+    if keys["check"]["fault"]:
+        return Verdict("not usable", "bad")
+    if keys["check"]["under_missing_root_key"]:
+        return Verdict("earlier key missing", "bad")
+    if not keys["root_key"]:
+        return Verdict("not set", "warning" if keys["unwrapped_data_keys"] else "")
+    return Verdict("reachable" if keys["root_key"] == "provider" else "usable", "good")
+
+
+def _objects_verdict(keys: Mapping[str, Any], counted: Count) -> Verdict:
+    if counted.versions["earlier_key"] or counted.versions["to_encrypt"]:
+        return Verdict("rekey needed", "warning")
+    if counted.versions["plain"]:
+        return Verdict("not all encrypted", "" if keys["encrypted_at_rest"] else "warning")
+    if keys["unwrapped_data_keys"]:
+        return Verdict("keys not protected", "warning")
+    if counted.after is not None:
+        return Verdict("partly counted")
+    has_usable_key = _key_verdict(keys).style == "good"
+    return Verdict("no rekey needed", "good" if has_usable_key else "")
 
 
 async def continue_count(visitor: Visitor) -> Response:

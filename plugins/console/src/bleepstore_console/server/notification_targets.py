@@ -12,6 +12,7 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.durations import duration
+from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
 PATH = "/notifications"
@@ -69,7 +70,22 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
     type_name = TYPES.get(target["type"], target["type"])
     lag = duration(target["lag_seconds"])
     answer = _without_html(target["answer"] or "")
-    return {**target, **times, "type": type_name, "lag": lag, "answer": answer}
+    return {**target, **times, "type": type_name, "lag": lag, "answer": answer, "verdict": _verdict(target)}
+
+
+def _verdict(target: Mapping[str, Any]) -> Verdict:
+    if target["failing_since"]:
+        return Verdict("failing", "bad")
+    if target["refused"] or target["dropped"]:
+        return Verdict("events were lost", "warning")
+    if not target["answer"]:
+        return Verdict("no delivery recorded")
+    if target["answer"] != "accepted":
+        return Verdict("last event not accepted", "warning")
+    if target["waiting_events"]:
+        return Verdict("events are waiting")
+    # The server does not contact an idle target, which may have failed since.
+    return Verdict("last event accepted", "good")
 
 
 def _without_html(answer: str) -> str:

@@ -9,13 +9,17 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from bleepstore.client import ClientError
+from bleepstore.terminal import counted
 from starlette.responses import Response
 
 from bleepstore_console.buckets import may_create, usage
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.sections import deleted_objects, replication_rules
 from bleepstore_console.server.charts import History
-from bleepstore_console.server.server_page import disks, faults, last_backup, last_status
+from bleepstore_console.server.protection import last_status, protection_of
+from bleepstore_console.server.risks import all_risks
+from bleepstore_console.server.server_page import IN_SERVICE, disks, faults, node_states
+from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_BUCKETS = 6
@@ -38,14 +42,20 @@ async def show(visitor: Visitor) -> Response:
     span = "day" if visitor.query.get("span") == "day" else "hour"
     history, history_fault = await _history(visitor, span)
     buckets = _by_size(await usage(visitor))
-    status = await last_status(visitor)
+    status = await last_status(visitor.client, node)
+    risks = await all_risks(visitor, status, node)
+    lagging_rules = await replication_rules.with_warnings(visitor.client)
+    needs_attention = bool(risks or lagging_rules or faults(node) or status.get("trial"))
     return await visitor.page(
         "server/overview.html",
         node=node,
         faults=faults(node),
-        lagging_rules=await replication_rules.with_warnings(visitor.client),
+        lagging_rules=lagging_rules,
+        risks=risks,
+        verdict=_verdict(status, needs_attention=needs_attention),
+        nodes_in_service=list(node_states(node, status).values()).count(IN_SERVICE),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
-        backup=last_backup(node, status),
+        protection=protection_of(status, node),
         not_served=status.get("not_served"),
         knows_usage=bool(buckets) or await _may_list_usage(visitor),
         bucket_sizes=buckets,
@@ -57,6 +67,20 @@ async def show(visitor: Visitor) -> Response:
         history=history,
         history_fault=history_fault,
     )
+
+
+def _verdict(status: Mapping[str, Any], *, needs_attention: bool) -> Verdict:
+    """The headline. As in ``bleepstore status``, only a protected store without problems is green."""
+    if not status:
+        return Verdict("Unknown")
+    if problems := status["problems"]:
+        is_critical = any(problem["severity"] == "critical" for problem in problems)
+        return Verdict(f"Not safe: {counted(len(problems), 'problem')}", "bad" if is_critical else "warning")
+    if status.get("protected") is False:  # release 0.4 does not report it
+        return Verdict("Not protected", "warning")
+    if needs_attention:
+        return Verdict("Needs attention", "warning")
+    return Verdict("No known problems", "good")
 
 
 def _by_size(used: Mapping[str, Mapping[str, Any]]) -> Sequence[BucketSize]:

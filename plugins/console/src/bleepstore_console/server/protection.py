@@ -1,0 +1,135 @@
+"""The copies and backups that protect a store, with the same facts as ``bleepstore status``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Any, NamedTuple
+
+from bleepstore.client import Client
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.durations import interval
+
+Json = Mapping[str, Any]
+DISKS = {True: "on the same disk as the store", False: "on another disk", None: "not on a permanent disk"}
+FEWER_COPIES = ("too-few-copies", "files-without-copy", "node-silent", "disk-missing")
+"""The kinds of problems with which a file can have fewer copies than intended."""
+
+
+class Backup(NamedTuple):
+    """A complete backup, according to the server's record."""
+
+    time: datetime
+    remarks: str = "place unknown"
+    """The facts that must accompany the time, such as ``on another disk, metadata only``."""
+    place: str | None = None
+    node: str | None = None
+    is_scheduled: bool = False
+    """Whether the server makes the backups at this place. It does not notice the loss of others."""
+
+
+class Protection(NamedTuple):
+    is_known: bool
+    """Whether the server has answered GetStatus."""
+    copies: str
+    backup: Backup | None
+    backup_elsewhere: Backup | None
+    """The last backup on another disk, unless that is ``backup``."""
+    last_scrub: datetime | None
+
+
+async def read_status(client: Client, node: Json, *, cached: bool = True) -> Json:
+    """Call GetStatus. The checks run again if ``node``, the reply of GetServer, has a newer backup."""
+    status: Json = await client.admin("GET", "status", cached=str(cached).lower())
+    if cached and _misses_last_backup(status, node):
+        status = await client.admin("GET", "status")
+    return status
+
+
+async def last_status(client: Client, node: Json) -> Json:
+    """The result of :func:`read_status`, or an empty one if the call is refused."""
+    with suppress_error(403, 404, 503):  # the banner reports an outage
+        return await read_status(client, node)
+    return {}
+
+
+def protection_of(status: Json, node: Json) -> Protection:
+    """Read the replies of GetStatus and GetServer. A refused reply is empty."""
+    reported = status.get("protection")
+    last_scrub = parsed_time(status.get("last_scrub"))
+    if reported is None:  # release 0.4 reports only the time
+        time = parsed_time(status.get("last_backup")) or _last_folder_backup(node)
+        return Protection(bool(status), "unknown", Backup(time) if time else None, None, last_scrub)
+
+    target_url = reported.get("target", {}).get("url")
+    backup = _backup(reported["backup"], target_url)
+    elsewhere = _backup(reported["backup_elsewhere"], target_url)
+    return Protection(
+        is_known=True,
+        copies=_copies(status),
+        backup=backup,
+        backup_elsewhere=None if elsewhere == backup else elsewhere,
+        last_scrub=last_scrub,
+    )
+
+
+def backup_target(status: Json) -> Json | None:
+    """The backups that the server makes, for the template."""
+    if (target := (status.get("protection") or {}).get("target")) is None:
+        return None
+    newest, running, failure = (target[name] or {} for name in ("newest", "running", "failure"))
+    return {
+        **target,
+        "newest_time": parsed_time(newest.get("time")),
+        "running_since": parsed_time(running.get("began")),
+        "failed_at": parsed_time(failure.get("began")),
+        "checked": parsed_time(target["checked"]),
+        "pause": interval(target["pause_seconds"]),
+    }
+
+
+def parsed_time(text: str | None) -> datetime | None:
+    return datetime.fromisoformat(text) if text else None
+
+
+def _misses_last_backup(status: Json, node: Json) -> bool:
+    made = _last_folder_backup(node)
+    if made is None:
+        return False
+    reported = parsed_time(status["last_backup"])
+    return reported is None or made - reported > timedelta(milliseconds=1)  # GetStatus rounds
+
+
+def _last_folder_backup(node: Json) -> datetime | None:
+    seconds = node["storage"]["measures"].get("backed_up_timestamp_seconds") if node else None
+    return datetime.fromtimestamp(seconds, UTC) if seconds else None
+
+
+def _backup(backup: Json | None, target_url: str | None) -> Backup | None:
+    if backup is None:
+        return None
+    place = backup["place"]
+    remarks = [DISKS[backup["same_disk"]] if place else "place unknown"]
+    if backup["metadata_only"]:
+        remarks.append("metadata only")
+    if backup["ended"]:
+        remarks.append("discontinued")
+    return Backup(
+        time=datetime.fromisoformat(backup["began"]),
+        remarks=", ".join(remarks),
+        place=place,
+        node=backup["node"],
+        is_scheduled=place is not None and place == target_url,
+    )
+
+
+def _copies(status: Json) -> str:
+    copies = status["protection"]["copies"]
+    if copies is None:
+        return "1, the files in the folder" if "folder" in status else "the storage service has the objects"
+    if copies == 1:
+        return "1"
+    if any(problem["kind"] in FEWER_COPIES for problem in status["problems"]):
+        return f"{copies} intended, but some files may have fewer"
+    return f"{copies}, on different nodes"
