@@ -24,7 +24,7 @@ def row_of(console, name):
 
 
 def sign_in_as(sign_in, iam, name, *actions):
-    document = policy({"Effect": "Allow", "Action": actions, "Resource": "*"})
+    document = policy(allow(list(actions)))
     iam.put_user_policy(UserName=name, PolicyName="actions", PolicyDocument=document)
     key = iam.create_access_key(UserName=name)["AccessKey"]
     return sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))
@@ -56,4 +56,4 @@ def test_editor_with_unreadable_users_does_not_call_the_policy_unused(sign_in, i
 def test_check_of_many_objects_says_that_one_name_was_checked(console, s3, bucket, pattern):
     s3.put_object(Bucket=bucket, Key="open/a.txt", Body=b"x", ACL="public-read")
     question = {"who": "anonymous", "action": "s3:GetObject", "resource": f"{bucket}/{pattern}"}
-    assert "Only this exact name was checked" in console.get("/users/policies", params=question).text
+    assert "on the exact name" in console.get("/users/policies", params=question).text

@@ -104,17 +104,23 @@ async def explain(
     rule = result.findtext(".//{*}SourcePolicyId", "")
     person = "an anonymous client" if who == ANONYMOUS and user is None else who
     verdict = f"Yes, {person} may" if is_allowed else f"No, {person} may not"
-    verdict += f" do {action}{f' on {resource}' if resource else ''}."
+    target = f"the exact name {resource}" if _looks_like_many(resource) else resource
+    verdict += f" do {action} on {target}." if target else f" do {action}."
     line = _deciding_line(draft, rule) if draft and parameters else 0
     return Answer(is_allowed, verdict, f"{rule[:1].upper()}{rule[1:]}.", note, line, _scope(action, resource))
+
+
+def _looks_like_many(resource: str) -> bool:
+    """Whether it is a pattern or a folder, which the server takes as one literal name."""
+    return resource != "*" and ("*" in resource or resource.endswith("/"))
 
 
 def _scope(action: str, resource: str) -> str:
     if resource in ("", "*"):
         is_about_buckets = action.startswith("s3:") and action != "s3:ListAllMyBuckets"
         return "The answer can differ for a single bucket or object." if is_about_buckets else ""
-    if "*" in resource or resource.endswith("/"):
-        return "Only this exact name was checked. The answer can differ for the names that it covers."
+    if _looks_like_many(resource):
+        return "The answer can differ for each object in it."
     return ""
 
 

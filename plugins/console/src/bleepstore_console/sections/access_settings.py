@@ -54,6 +54,7 @@ class AccessSettings:
     """The grants that are in effect, except those of the owner."""
     block: list[str] = field(default_factory=list)
     """The flags that are set."""
+    is_block_supported: bool = False
     are_acls_disabled: bool = False
     is_policy_blocked: bool = False
     """Whether the policy is public, and the block takes its effect away."""
@@ -78,6 +79,7 @@ async def read_settings(client: Client, bucket: str) -> AccessSettings:
     with _note_failure(unread, "public access block"), suppress_error(501):
         block = await read_element(client, bucket, PUBLIC_ACCESS_BLOCK)
         settings.block = [flag for flag in BLOCK_FLAGS if is_true(block, flag)]
+        settings.is_block_supported = True
     with _note_failure(unread, "object ownership"), suppress_error(501, "OwnershipControlsNotFoundError"):
         ownership = await read_element(client, bucket, OWNERSHIP)
         settings.are_acls_disabled = texts(ownership, "Rule/ObjectOwnership") == ["BucketOwnerEnforced"]

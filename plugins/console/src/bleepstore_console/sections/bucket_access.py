@@ -152,8 +152,11 @@ def _public_grants(settings: AccessSettings, abilities: tuple[Ability, ...]) -> 
 
 def _other_notes(settings: AccessSettings, abilities: tuple[Ability, ...]) -> Iterator[str]:
     actions = {action for ability in abilities for action in ability.actions}
-    if settings.is_policy_blocked and not actions.isdisjoint(settings.policy.public):
-        yield "The policy is public, but the public access block overrides it."
+    if not actions.isdisjoint(settings.policy.public):
+        if settings.is_policy_blocked:
+            yield "The policy is public, but the public access block overrides it."
+        elif "RestrictPublicBuckets" in settings.block:
+            yield "The public access block does not stop a policy for specific networks or callers."
     if not actions.isdisjoint(settings.policy.named):
         yield "The policy gives access to the accounts, users or services that it names."
     shared = [ability for ability in abilities if _grantees(settings, ability) - {EVERYONE, ALL_ACCOUNTS}]

@@ -18,7 +18,7 @@ form?.addEventListener("submit", async (event) => {
     const answer = await attempt("POST", form.action, { body: new URLSearchParams(new FormData(form)) });
     const field = element("input", { className: "link", readOnly: true, value: answer.link, ariaLabel: "Link" });
     const text = element("p"), until = element("p", { className: "hint" });
-    until.textContent = `It works until ${answer.until_text}. ${answer.warning}`;
+    until.textContent = `It is valid until ${answer.until_text}. ${answer.warning}`;
     show(text, field, until, element("p", { className: "hint", textContent: answer.note }));
     const isCopied = await copy(answer.link);
     text.textContent = isCopied ? "The link is copied." : "Copy the link:";
