@@ -173,6 +173,10 @@ def test_policy_tab_with_unreadable_acl_shows_unknown(sign_in_with, bucket, prep
     assert "has no block" not in tab.text
 
 
+def test_summary_with_default_credentials_names_them(console, bucket):
+    assert "default root credentials" in console.get(f"/buckets/{bucket}/settings").text
+
+
 def test_panel_with_unmet_condition_is_not_private(console, bucket, prepare):
     prepare(CASES["referer"])
     assert object_access(console, bucket).startswith("It may be public")

@@ -21,6 +21,8 @@ from bleepstore_console.policies.policy_text import read_value
 ALL_ACTIONS = frozenset(ACTIONS)
 """Names of actions are in lower case."""
 BUCKET_ACTIONS = ALL_ACTIONS - OBJECT_ACTIONS
+MAX_COMPARED = 4
+"""An allow with more resources is cancelled only by a deny of all objects. Comparing all pairs is slow."""
 _VARIABLE = re.compile(r"\$\{[^}$]{2,}\}")
 
 
@@ -111,7 +113,7 @@ def _extents(allow: _Statement, denies: list[_Statement], all_objects: str) -> d
 
 def _prefixes(resources: PatternSet, all_objects: str) -> set[str]:
     """Prefixes of ARNs that together include all objects among the resources."""
-    if resources.negated:
+    if resources.negated or len(resources.patterns) > MAX_COMPARED:
         return {all_objects}
     patterns = [pattern.text for pattern in resources.patterns if pattern.matches_some(all_objects)]
     literal_starts = (re.split(r"[*?]", pattern)[0] for pattern in patterns)
