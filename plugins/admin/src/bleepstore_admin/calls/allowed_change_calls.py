@@ -92,19 +92,8 @@ async def list_bucket_rights(call: Call) -> Json:
     allowed += [
         one.action async for one in in_turns(PROPERTY_CHANGES) if await _may_change(call, one, bucket, prefix)
     ]
-    if not call.services.objects.keeps_versions:  # a gateway
-        allowed = [action for action in allowed if action != "s3:PutBucketVersioning"]
-    if call.services.objects.is_read_only:
-        allowed = [action for action in allowed if action not in OF_FOLDERS]
-    if (folder := served_folder(call.services)) is not None and folder.only_bucket:
-        allowed = [action for action in allowed if action not in ("s3:CreateBucket", "s3:DeleteBucket")]
-    account = call.identity.account
-    if (
-        call.services.objects.is_watched
-        and account is not None
-        and account.id != call.services.accounts.first.id
-    ):
-        allowed = [action for action in allowed if action != "s3:CreateBucket"]
+    impossible = impossible_changes(call)
+    allowed = [action for action in allowed if action not in impossible]
     if call.services.objects.keeps_versions:
         allowed += [
             one.action
@@ -121,6 +110,24 @@ async def list_bucket_rights(call: Call) -> Json:
     if "s3:DeleteBucket" in allowed and copies and (snapshots := await copies.snapshots(bucket)):
         reply["snapshots"] = len(snapshots)  # a caller must know this before it empties the bucket
     return reply
+
+
+def impossible_changes(call: Call) -> set[str]:
+    """The actions that this kind of store refuses the caller, even if the policies allow them."""
+    services = call.services
+    impossible = set[str]()
+    if not services.objects.keeps_versions:  # a gateway
+        impossible.add("s3:PutBucketVersioning")
+    if services.objects.is_read_only:
+        impossible |= OF_FOLDERS
+    folder = served_folder(services)
+    if folder is not None and folder.only_bucket:
+        impossible |= {"s3:CreateBucket", "s3:DeleteBucket"}
+    account = call.identity.account
+    is_further_account = account is not None and account.id != services.accounts.first.id
+    if services.objects.is_watched and is_further_account:
+        impossible.add("s3:CreateBucket")
+    return impossible
 
 
 async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:

@@ -21,7 +21,7 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.objects.name_rules import MAX_KEY_BYTES
 from bleepstore.turns import in_turns, next_turn
 
-from bleepstore_admin.calls.allowed_change_calls import PUT_OBJECT
+from bleepstore_admin.calls.allowed_change_calls import PUT_OBJECT, impossible_changes
 
 if TYPE_CHECKING:
     from bleepstore.auth.policies.named_folders import NamedFolder
@@ -55,7 +55,10 @@ async def list_own_folders(call: Call) -> Json:
             await _add_folder(call, folder, folders)
         elif actions := await _actions_by_policies(call, folder):
             patterns.append({"bucket": folder.bucket, "prefix": folder.prefix, "actions": actions})
-    accesses = [Access(identity=identity, permission=one, exchange=call.exchange) for one in OF_SERVICE]
+    accesses = [
+        Access(identity=identity, permission=one, exchange=call.exchange)
+        for one in _possible(call, OF_SERVICE)
+    ]
     return {
         # A session can be handed to others, and GetCallerIdentity does not name its user.
         "user": identity.user.name if identity.user is not None and identity.session is None else None,
@@ -65,6 +68,11 @@ async def list_own_folders(call: Call) -> Json:
         "parents": [] if only is None or prefix is None else await _listable_parents(call, only, prefix),
         "truncated": not is_complete or len(checked) > MAX_FOLDERS,
     }
+
+
+def _possible(call: Call, permissions: Sequence[Permission]) -> list[Permission]:
+    impossible = impossible_changes(call)
+    return [permission for permission in permissions if permission.action not in impossible]
 
 
 async def _named(call: Call, only: str | None) -> tuple[list[NamedFolder], bool]:
@@ -131,13 +139,13 @@ async def _may(call: Call, permission: Permission, bucket: BucketRecord, prefix:
 
 
 async def _actions(call: Call, bucket: BucketRecord, prefix: str) -> list[str]:
-    return [one.action for one in OF_FOLDERS if await _may(call, one, bucket, prefix)]
+    return [one.action for one in _possible(call, OF_FOLDERS) if await _may(call, one, bucket, prefix)]
 
 
 async def _actions_by_policies(call: Call, pattern: NamedFolder) -> list[str]:
     """What the caller's policies allow in a bucket whose name is the pattern. No bucket is read."""
     actions = []
-    for permission in OF_FOLDERS:
+    for permission in _possible(call, OF_FOLDERS):
         access = Access(identity=call.identity, permission=permission, exchange=call.exchange)
         resource = f"{ARN}{pattern.bucket}/{pattern.prefix}"
         if permission is LIST_BUCKET:
