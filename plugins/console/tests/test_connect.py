@@ -6,7 +6,7 @@ from bleepstore_console.own_endpoint import GUESSED, GUESSED_LOCAL, LISTENS_LOCA
 from bleepstore_console.users.connection_lines import connection_lines
 from starlette.requests import Request
 
-from tests.support.accounts import FIRST, SECOND
+from tests.support.accounts import FIRST, SECOND, Account
 from tests.support.server import ServerProcess
 
 PAGES = ("/connect", "/", "/overview", "/server")
@@ -93,3 +93,27 @@ def test_shell_lines_quote_endpoint_and_region():
     text = connection_lines("http://[::1]:9000/$(id)", "a;b", "key", "secret")[0].text
     assert "AWS_ENDPOINT_URL='http://[::1]:9000/$(id)'\n" in text
     assert "AWS_DEFAULT_REGION='a;b'\n" in text
+
+
+def test_new_key_and_links_have_the_note_of_the_endpoint(new_server, sign_in):
+    new_server.settings = {"server": {"websites": {"www.example.com": "site"}}}
+    console = sign_in(of=new_server.start())
+    s3 = new_server.s3
+    s3.create_bucket(Bucket="site")
+    s3.put_object(Bucket="site", Key="index.html", Body=b"text")
+    s3.put_bucket_website(Bucket="site", WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
+    for page in (
+        console.post("/users", data={"name": "anna", "rights": "read-only"}, follow_redirects=True),
+        console.post("/buckets/site/share", data={"key": "index.html"}),
+        console.get("/buckets/site/settings/website"),
+    ):
+        assert "does not know a public address" in page.text, page.url
+
+
+def test_connect_without_known_folders_has_a_placeholder_for_the_bucket(new_server, sign_in):
+    user = Account("anna", "secret-of-anna")
+    users = [f"anna:{user.secret_key}:read-only:lake/raw/"]
+    new_server.settings = {"plugins": {"disabled": ["admin"]}, "users": users}
+    page = sign_in(user, of=new_server.start()).get("/connect").text
+    assert "aws s3 ls s3://BUCKET/" in page
+    assert "Replace BUCKET" in page

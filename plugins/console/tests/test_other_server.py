@@ -61,6 +61,9 @@ def test_console_shows_another_server(server, s3, bucket):
         assert "a b" in client.get(f"/buckets/{bucket}").text
         assert client.get(f"/buckets/{bucket}/file", params={"key": "a b"}).content == b"text"
         assert 'href="/users"' in client.get("/").text
+        page = client.get("/connect").text
+        assert f"AWS_ENDPOINT_URL={server.url}" in page
+        assert "pass it as --endpoint" in page
 
 
 def test_console_without_a_server_is_an_error():

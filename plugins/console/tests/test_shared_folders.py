@@ -60,7 +60,7 @@ def test_user_who_may_only_upload_finds_the_folder(sign_in_with, filled):
 
 def test_user_without_rights_is_told_whom_to_ask(sign_in_with, filled):
     page = sign_in_with({"ListBucket": "no-such-bucket"}).get("/")
-    assert ("Nothing is shared with you yet" in page.text, in_sidebar(page)) == (True, [])
+    assert ("No shared folder was found" in page.text, in_sidebar(page)) == (True, [])
 
 
 def test_pattern_is_shown_without_the_names_of_its_buckets(sign_in_with, filled):

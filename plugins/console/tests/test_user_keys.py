@@ -203,13 +203,13 @@ def test_policy_document_of_a_key_applies_and_is_listed(console, connect, add_us
 
 
 def test_missing_bucket_and_missing_rights_get_notes(console, add_user, name):
-    assert f"The user {name} has no rights yet" in add_user(rights="")
+    assert f"The user {name} has no permissions yet" in add_user(rights="")
     reply = console.post("/users/rights", data={"user": name, "rights": "admin", "bucket": "absent/a b/"})
     panel = next_page(console, reply)
     created = add_user(name=f"{name}-2", rights="read-only", bucket="absent")
     assert "admin in absent/a b/" in panel
     assert ["The bucket absent does not exist yet" in page for page in (panel, created)] == [True, True]
-    assert "no rights yet" not in panel + created
+    assert "no permissions yet" not in panel + created
 
 
 @pytest.mark.full

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from fnmatch import fnmatchcase
 from typing import Any
 
-from bleepstore.client import ClientError
+from bleepstore.client import ClientError, OwnFolder
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
 from bleepstore_console.sections import deleted_objects
+from bleepstore_console.shared_folders import own_folders
 from bleepstore_console.visitor import Visitor, screen
 
 
@@ -25,17 +28,49 @@ async def show(visitor: Visitor) -> Response:
         not_served=status.get("not_served"),
         default_days=deleted_objects.DEFAULT_DAYS,
         usage=used,
-        may_create=(bool(used) and not await visitor.server.serves_folder(visitor.client))
-        or await may_create(visitor),
+        may_create=await may_create(visitor),
+        empty_bucket=await bucket_for_first_upload(visitor, used),
     )
 
 
 async def may_create(visitor: Visitor) -> bool:
-    """Whether the visitor may create buckets with names like the one that he sees first."""
-    with suppress_error(403):
+    """Whether to offer a new bucket. If the server cannot tell, it is offered."""
+    own = await own_folders(visitor.client) if visitor.server.is_bleepstore else None
+    if own is not None and "s3:CreateBucket" in own.actions:
+        return True
+    try:
         buckets = await visitor.client.list_buckets()
-        return not buckets or "s3:CreateBucket" in await allowed_actions(visitor.client, buckets[0].name)
-    return False
+    except ClientError:  # the frame of the page reports a fault
+        return False
+
+    # A policy can allow only some names, such as team-*. The server checks only those of existing buckets.
+    if own is not None:
+        patterns = [one.bucket for one in own.patterns if _may_name_new_buckets(one)]
+        if patterns:
+            buckets = [one for one in buckets if any(fnmatchcase(one.name, each) for each in patterns)]
+        elif not buckets:
+            return False
+    return not buckets or "s3:CreateBucket" in await allowed_actions(visitor.client, buckets[0].name)
+
+
+def _may_name_new_buckets(pattern: OwnFolder) -> bool:
+    return pattern.bucket != "*" and not pattern.prefix and pattern.may_upload
+
+
+async def bucket_for_first_upload(visitor: Visitor, used: dict[str, dict[str, Any]]) -> str | None:
+    """An empty bucket to which the visitor may upload, if no bucket has objects. ``used``: :func:`usage`."""
+    if any(bucket["objects"] for bucket in used.values()):
+        return None
+    with suppress(ClientError):  # the page works without this hint
+        buckets = await visitor.client.list_buckets()
+        has_uncounted_buckets = len(buckets) > 1 and not used
+        if not buckets or has_uncounted_buckets:
+            return None
+        name = buckets[0].name
+        page = await visitor.client.list_objects(name, limit=1)
+        if not page.objects and "s3:PutObject" in await allowed_actions(visitor.client, name):
+            return name
+    return None
 
 
 async def usage(visitor: Visitor) -> dict[str, dict[str, Any]]:

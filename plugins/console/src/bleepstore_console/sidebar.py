@@ -27,7 +27,7 @@ class SidebarLink(NamedTuple):
     feature: str = ""
     """The link is missing if this feature is disabled."""
     check: Callable[[Client], Awaitable[object]] | None = None
-    """A cheap call that needs the same permission as the page. It is made once in a session, and decides alone."""
+    """A cheap call that needs the permission of the page. It is made once a session, and decides alone."""
     is_on_top: bool = False
     """Whether it stands above the buckets."""
 

@@ -9,7 +9,6 @@ from bleepstore.terminal import format_time
 from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT
-from bleepstore_console.console_server import is_local
 from bleepstore_console.durations import duration
 from bleepstore_console.visitor import Visitor, screen
 
@@ -26,6 +25,7 @@ async def share(visitor: Visitor) -> Response:
     """Sign a link with the keys of the visitor. It is never part of a URL of the console."""
     bucket = visitor.bucket
     endpoint = visitor.server.endpoint(visitor.request)
+    endpoint_note = visitor.server.endpoint_note(visitor.request)
     form = await visitor.form()
     key = form.get("key", "")
     version = form.get("version")
@@ -33,7 +33,7 @@ async def share(visitor: Visitor) -> Response:
     query = {"versionId": version} if version else None
     link = visitor.client.presign("GET", bucket, key, endpoint=endpoint, expires=seconds, query=query)
     until = datetime.now(UTC) + timedelta(seconds=seconds)
-    warning = await _read_problem(visitor, key, version) or _warning(endpoint, key)
+    warning = await _read_problem(visitor, key, version) or _warning(endpoint_note, key)
     note = REVOCATION if version else f"{REVOCATION} {LATEST}"
     period = PERIODS[seconds]
     if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
@@ -84,13 +84,11 @@ async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:
     return datetime.fromisoformat(end) if end else None
 
 
-def _warning(endpoint: str, key: str) -> str:
+def _warning(endpoint_note: str, key: str) -> str:
     """Why the link will not work for everybody; empty if it will."""
     if not {".", ".."}.isdisjoint(key.split("/")):
         return "Browsers cannot open this link, because the name of the object has a part '.' or '..'."
-    if is_local(endpoint):
-        return "The link works only on this machine. Set server.public_url to the address that others use."
-    return ""
+    return endpoint_note
 
 
 routes = [screen("/buckets/{bucket}/share", share, methods=["POST"])]

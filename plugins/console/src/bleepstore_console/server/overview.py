@@ -12,7 +12,7 @@ from bleepstore.client import ClientError
 from bleepstore.terminal import counted
 from starlette.responses import Response
 
-from bleepstore_console.buckets import may_create, usage
+from bleepstore_console.buckets import bucket_for_first_upload, may_create, usage
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.sections import deleted_objects, replication_rules
 from bleepstore_console.server.charts import History
@@ -41,7 +41,8 @@ async def show(visitor: Visitor) -> Response:
     node = await visitor.client.admin("GET", "server")
     span = "day" if visitor.query.get("span") == "day" else "hour"
     history, history_fault = await _history(visitor, span)
-    buckets = _by_size(await usage(visitor))
+    used = await usage(visitor)
+    buckets = _by_size(used)
     status = await last_status(visitor.client, node)
     risks = await all_risks(visitor, status, node)
     lagging_rules = await replication_rules.with_warnings(visitor.client)
@@ -61,6 +62,7 @@ async def show(visitor: Visitor) -> Response:
         bucket_sizes=buckets,
         largest=[bucket for bucket in buckets[:MAX_BUCKETS] if bucket.size],
         may_create=await may_create(visitor),
+        empty_bucket=await bucket_for_first_upload(visitor, used),
         default_days=deleted_objects.DEFAULT_DAYS,
         spans=SPANS,
         span=span,

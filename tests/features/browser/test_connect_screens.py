@@ -1,0 +1,40 @@
+"""The page Connect, and the first steps in an empty store."""
+
+import pytest
+
+from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
+from tests.support.accounts import FIRST, Account
+from tests.support.server import ServerProcess
+
+PEOPLE = {"administrator": FIRST, "anna": Account("anna", "secret-of-anna")}
+OPEN_RCLONE = "document.querySelectorAll('.program')[2].open = true"
+WITHOUT_BUCKET = {
+    "overview without buckets": Screen("/overview", "#first-bucket"),
+    "list without buckets": Screen("/", "#first-bucket"),
+}
+WITH_BUCKET = {
+    "connect": Screen("/connect", "pre + button"),
+    "connect with one folder": Screen("/connect", ".program[open] code + button", OPEN_RCLONE, "anna"),
+    "endpoint with one folder": Screen("/", ".endpoint", person="anna"),
+    "list before the first upload": Screen("/", ".first-upload"),
+    "bucket before the first upload": Screen("/buckets/lake", ".empty label"),
+}
+SCREENS = WITHOUT_BUCKET | WITH_BUCKET
+
+
+@pytest.fixture
+def new_server(tmp_path):
+    server = ServerProcess(tmp_path, settings={"users": ["anna:secret-of-anna:read-write:lake/raw/"]})
+    try:
+        yield server.start()
+    finally:
+        server.kill()
+
+
+@pytest.mark.parametrize("name", SCREENS)
+def test_screen_has_no_faults(browser, new_server, name):
+    screen = SCREENS[name]
+    if name in WITH_BUCKET:
+        new_server.s3.create_bucket(Bucket="lake")
+    open_screen(browser, new_server.console, PEOPLE[screen.person], screen)
+    assert faults_of_screen(browser, name) == []
