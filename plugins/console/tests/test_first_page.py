@@ -38,6 +38,11 @@ def test_empty_store_offers_a_reader_neither_bucket_nor_upload(server, sign_in):
     assert "Upload files" not in reader.get("/buckets/photos").text
 
 
+def test_first_page_of_user_who_only_sees_bucket_names_offers_no_new_bucket(server, sign_in_with):
+    server.s3.create_bucket(Bucket="photos")
+    assert CREATE not in sign_in_with({"ListAllMyBuckets": "*"}).get("/").text
+
+
 @pytest.mark.parametrize("permissions", [{"CreateBucket": "*"}, {"ListAllMyBuckets": "*", "*": "team-*"}])
 def test_first_page_of_user_who_may_create_buckets_offers_it(server, sign_in_with, permissions):
     server.s3.create_bucket(Bucket="photos")

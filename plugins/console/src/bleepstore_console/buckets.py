@@ -6,11 +6,11 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from typing import Any
 
-from bleepstore.client import ClientError, OwnFolder
+from bleepstore.client import Client, ClientError, OwnFolder, OwnFolders
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.permissions import allowed_actions
+from bleepstore_console.permissions import allowed_actions, permissions_reply
 from bleepstore_console.rendering import address
 from bleepstore_console.sections import deleted_objects
 from bleepstore_console.shared_folders import own_folders
@@ -38,19 +38,24 @@ async def may_create(visitor: Visitor) -> bool:
     own = await own_folders(visitor.client) if visitor.server.is_bleepstore else None
     if own is not None and "s3:CreateBucket" in own.actions:
         return True
-    try:
-        buckets = await visitor.client.list_buckets()
-    except ClientError:  # the frame of the page reports a fault
-        return False
+    with suppress(ClientError):  # the frame of the page reports a fault
+        names = [bucket.name for bucket in await visitor.client.list_buckets()]
+        if own is not None:
+            return await _may_create_some_names(visitor.client, own, names)
+        return not names or "s3:CreateBucket" in await allowed_actions(visitor.client, names[0])
+    return False
 
-    # A policy can allow only some names, such as team-*. The server checks only those of existing buckets.
-    if own is not None:
-        patterns = [one.bucket for one in own.patterns if _may_name_new_buckets(one)]
-        if patterns:
-            buckets = [one for one in buckets if any(fnmatchcase(one.name, each) for each in patterns)]
-        elif not buckets:
-            return False
-    return not buckets or "s3:CreateBucket" in await allowed_actions(visitor.client, buckets[0].name)
+
+async def _may_create_some_names(client: Client, own: OwnFolders, existing: list[str]) -> bool:
+    """A policy can allow only names such as ``team-*``. Raises ClientError if the check is refused."""
+    patterns = [pattern.bucket for pattern in own.patterns if _may_name_new_buckets(pattern)]
+    if patterns:
+        existing = [name for name in existing if any(fnmatchcase(name, pattern) for pattern in patterns)]
+    if not existing:
+        # The server can check only the name of an existing bucket.
+        return bool(patterns)
+    reply = await permissions_reply(client, existing[0], "")
+    return "s3:CreateBucket" in reply["actions"]
 
 
 def _may_name_new_buckets(pattern: OwnFolder) -> bool:
