@@ -2,7 +2,7 @@
 
 import { copyByButton } from "./clipboard.js";
 
-for (const text of document.querySelectorAll("main :is(pre, code[data-copy-name])")) {
+for (const text of document.querySelectorAll("main :is(pre, dd > code, code[data-copy-name])")) {
   const button = document.createElement("button");
   button.textContent = "Copy";
   if (text.dataset.copyName) button.title = `Copy ${text.dataset.copyName}`;
