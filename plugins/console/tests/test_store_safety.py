@@ -11,6 +11,7 @@ from tests.faults.status.test_protection import rewrite_record
 from tests.support.accounts import SECOND
 from tests.support.commands import run
 from tests.support.encryption import MODES, key_file
+from tests.support.iam_policies import allow
 from tests.support.server import ServerProcess
 from tests.support.status_client import status
 from tests.support.waiting import wait_for
@@ -111,7 +112,7 @@ def test_scheduled_backup_warns_of_the_root_key_unless_included(store, sign_in, 
 
 
 def test_refused_status_is_unknown(server, sign_in):
-    _, user = add_user(server, {"Effect": "Allow", "Action": "bleepstore:GetServer", "Resource": "*"})
+    _, user = add_user(server, allow("bleepstore:GetServer"))
     console = sign_in(user)
     assert "Status Unknown" in words(console, "/overview")
     assert "Copies unknown" in words(console, "/server")

@@ -57,12 +57,13 @@ def _row(request: dict[str, Any]) -> dict[str, Any]:
     error_code = _error_code(request)
     # The console asks for settings that a bucket may not have.
     is_probe = request["status"] == 404 and request.get("console")
+    is_not_modified = request["status"] == 304
     is_error = request["status"] >= 400 or bool(error_code)
     return {
         **request,
         "clock": format_time(request["time"], milliseconds=True),
         "error_code": error_code,
-        "has_failed": is_error and not is_probe and request["status"] != 304,
+        "has_failed": is_error and not (is_probe or is_not_modified),
     }
 
 

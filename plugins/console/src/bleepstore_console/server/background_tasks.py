@@ -43,7 +43,7 @@ PURPOSES = {
 }
 """Tasks of the server and its cluster. Tasks of other plugins are shown with their names."""
 
-STATES = {"runs": "active", "done": "not running", "none in the last round": "no problems found"}
+STATES = {"runs": "active", "done": "ended", "none in the last round": "no problems found"}
 """Plainer words for some reports. A task also reports ``done`` if it ends without doing its work."""
 
 

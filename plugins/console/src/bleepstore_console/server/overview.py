@@ -46,7 +46,8 @@ async def show(visitor: Visitor) -> Response:
     status = await last_status(visitor.client, node)
     risks = await all_risks(visitor, status, node)
     lagging_rules = await replication_rules.with_warnings(visitor.client)
-    needs_attention = bool(risks or lagging_rules or faults(node) or status.get("trial"))
+    has_open_risk = any(not risk.is_reminder for risk in risks)
+    needs_attention = bool(has_open_risk or lagging_rules or faults(node) or status.get("trial"))
     return await visitor.page(
         "server/overview.html",
         node=node,

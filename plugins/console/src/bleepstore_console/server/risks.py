@@ -19,6 +19,8 @@ class Risk(NamedTuple):
     link: str = ""
     page: str = ""
     """The page of the manual that ``link`` opens, below ``docs/``."""
+    is_reminder: bool = False
+    """Whether the operator may have dealt with it in a way that the server cannot see."""
 
 
 async def all_risks(visitor: Visitor, status: Json, node: Json) -> list[Risk]:
@@ -70,7 +72,7 @@ def _root_key_not_in_backup(status: Json, node: Json, settings: Json) -> Iterato
         return
     # The record does not say which keys a backup has, and a command can have its own settings.
     text = "The backup may lack the root key. Without a copy of it, encrypted objects cannot be restored."
-    yield Risk(text, "Files to save", "operate/backup.md#files-that-are-not-in-the-backup")
+    yield Risk(text, "Files to save", "operate/backup.md#files-that-are-not-in-the-backup", is_reminder=True)
 
 
 def _cluster_risks(status: Json) -> Iterator[Risk]:
