@@ -213,12 +213,13 @@ def test_settings_of_the_server_that_apply_to_the_bucket_are_shown(own_server, s
     own_server.settings |= {
         "storage": {"encrypted_at_rest": True},
         "server": {"cors_origins": ["https://a.example"]},
-        "lifecycle": {"paused": True},
+        "lifecycle": {"paused": True, "day": "10s"},
     }
     console = sign_in(of=own_server.start())
     quota = {"max_objects": 5, "max_bytes": None}
     admin_call(own_server, "PUT", "accounts", FIRST.access_key, "quota", content=quota)
     save(console, "photos", "lifecycle", do="add", id="old", days="1")
+    save(console, "photos", "versioning", do="keep", days="30")
     admin_call(own_server, "GET", "status")  # runs the checks now
     shown = rows(console, "photos")
     own_server.s3.put_object(
@@ -228,6 +229,7 @@ def test_settings_of_the_server_that_apply_to_the_bucket_are_shown(own_server, s
     assert "does not encrypt these objects" in shown["Encryption"]
     assert "https://a.example" in shown["CORS"]
     assert "share a quota of 5 objects" in shown["Quota"]
+    assert "a day of expiry lasts 10s" in shown["Versioning"]
     assert "paused" in shown["Lifecycle"]
 
 
@@ -269,6 +271,7 @@ def test_summary_on_gateway_shows_versions_as_not_supported(tmp_path, sign_in):
         console = sign_in(of=gateway)
         console.post("/buckets", data={"name": "photos"})
         shown = rows(console, "photos")
+        assert "has its own permissions" in console.get("/buckets/photos/settings").text
     for title in ("Versioning", "Object lock", "Replication"):
         assert shown[title] == "Not supported A gateway keeps no older versions."
 

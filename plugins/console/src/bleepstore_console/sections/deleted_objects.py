@@ -69,6 +69,8 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     if state.versioning != "Enabled":
         return PresentValue("off", "Off", ["Deleted and replaced objects are not kept."])
     duration, warnings = await _retention(client, bucket, store, state)
+    if state.days or warnings:
+        warnings = await lifecycle_rules.day_length_warnings(client, store) + warnings
     notes = [duration, "Users with the permission to delete versions can remove unlocked ones at any time."]
     if excluded := await _excluded_names(client, bucket):
         warning = f"No versions are kept of: {', '.join(excluded)}"

@@ -21,7 +21,7 @@ from bleepstore_console.sections.documents import (
 )
 from bleepstore_console.sections.form_values import invalid, number, text
 from bleepstore_console.sections.present_value import PresentValue, or_unknown
-from bleepstore_console.sections.store_facts import StoreFacts
+from bleepstore_console.sections.store_facts import StoreFacts, server_setting
 
 CHECK_TIMEOUT = 2.0
 """Seconds after which the check of a bucket stops. It says then how far it came."""
@@ -97,9 +97,9 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
         return PresentValue("off", "No rules", notes)
     if not enabled:
         return PresentValue("off", f"{counted(len(rules), 'rule')}, turned off", notes)
-    headline = f"{counted(len(enabled), 'rule')} on"
+    headline = counted(len(enabled), "enabled rule")
     if len(enabled) < len(rules):
-        headline += f", {len(rules) - len(enabled):,} off"
+        headline += f", {len(rules) - len(enabled):,} turned off"
     if any(rule.deletes_objects for rule in enabled):
         versioning = await or_unknown(read_element(client, bucket, VERSIONING))
         if store.serves_folder:
@@ -107,7 +107,15 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
         elif versioning is not None and versioning.findtext("Status") != "Enabled":
             notes.append("Without versioning, expired objects are deleted permanently.")
     entries = [rule.effect[0].upper() + rule.effect[1:] for rule in enabled]
-    return PresentValue("on", headline, notes, entries=entries)
+    return PresentValue("on", headline, notes, await day_length_warnings(client, store), entries)
+
+
+async def day_length_warnings(client: Client, store: StoreFacts) -> list[str]:
+    """A warning if the days of rules and time limits are not real days, as on a server that tests rules."""
+    day = await server_setting(client, "lifecycle.day") if store.is_bleepstore else None
+    if day in (None, "1d"):
+        return []
+    return [f"On this server, a day of expiry lasts {day} (lifecycle.day)."]
 
 
 async def _time_limit_notes(client: Client, bucket: str, store: StoreFacts) -> list[str]:

@@ -43,7 +43,7 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
             warnings.append("The quota of the account is used up.")
     if not _limits(usage):
         return PresentValue("off", "No bucket quota", notes, warnings)
-    if not store.keeps_versions:
+    if store.serves_folder or store.is_gateway:
         notes.append("The quota limits only the writes through this server.")
     return PresentValue("on", _limits(usage), notes, warnings)
 

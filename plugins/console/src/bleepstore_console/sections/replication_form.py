@@ -59,7 +59,7 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     enabled = [rule for rule in rules if rule.is_enabled]
     if root is None or not enabled:
         return PresentValue("off", "Paused" if rules else "Off")
-    headline = f"{counted(len(enabled), 'rule')} on"
+    headline = counted(len(enabled), "enabled rule")
     if len(enabled) < len(rules):
         headline += f", {len(rules) - len(enabled):,} paused"
     notes, warnings = _progress(await replication_rules.read(client, bucket))
