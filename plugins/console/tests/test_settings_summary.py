@@ -70,12 +70,12 @@ def admin_call(server, method, *path, content=None):
     asyncio.run(call())
 
 
-def values_through(transport, bucket):
+def values_through(transport, bucket, *, is_bleepstore=True):
     async def read():
         client = with_cached_reads(Client(transport, FIRST.access_key, Secret(FIRST.secret_key)))
         try:
             return await summary.rows(
-                client, bucket, StoreFacts(is_bleepstore=True, disabled_features=frozenset())
+                client, bucket, StoreFacts(is_bleepstore, disabled_features=frozenset())
             )
         finally:
             await transport.aclose()
@@ -148,6 +148,13 @@ def test_versioning_with_unreadable_rules_has_unknown_duration(server, console, 
     assert unknown in rows(sign_in_with({"GetBucketVersioning": bucket}), bucket)["Versioning"]
     for part in ("?lifecycle", "/keep-deleted"):
         assert unknown in values_through(ChangedReplies(server, {part: FAILURE}), bucket)["Versioning"].notes
+
+
+def test_versioning_without_admin_api_promises_no_unlimited_time(server, console, bucket):
+    save(console, bucket, "versioning", do="keep", days="1")
+    transport = ChangedReplies(server, {"/_bleepstore/": (404, "")})
+    values = values_through(transport, bucket, is_bleepstore=False)
+    assert "Other time limits are unknown" in values["Versioning"].notes[0]
 
 
 def test_versioning_with_excluded_prefixes_names_them(server, bucket):

@@ -107,7 +107,7 @@ async def _describe_default(client: Client, state: Encryption, store: StoreFacts
     name = NAMES.get(algorithm, algorithm)
     if store.is_gateway:
         notes.append("The gateway leaves the encryption to its cloud.")
-    elif store.is_bleepstore and keys is None:
+    elif keys is None:
         notes.append("Whether this protects the data on the disk is unknown.")
         return PresentValue("on", f"Reported as {name}", notes)
     return PresentValue("on", f"{name} for new objects", notes, _key_warnings(state))

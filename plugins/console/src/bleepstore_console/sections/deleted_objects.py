@@ -102,6 +102,9 @@ async def _retention(
         return "Deleted and replaced objects are kept until a lifecycle rule removes them.", warnings
     if state.days:
         return f"Deleted and replaced objects are kept for {counted(state.days, 'day')}.", []
+    if not store.is_bleepstore:
+        # A BleepStore without its admin API looks like another server, and can have a time limit.
+        return "No lifecycle rule removes older versions. Other time limits are unknown.", []
     return "Deleted and replaced objects are kept without a time limit.", []
 
 
