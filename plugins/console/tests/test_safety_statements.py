@@ -1,6 +1,7 @@
 """The file browser promises a way back only if there is one, and shows unreadable values as unknown."""
 
 import html
+import json
 import re
 
 import pytest
@@ -108,3 +109,25 @@ def test_panel_shows_unreadable_value_as_unknown(console, sign_in_with, bucket, 
     row = f"<dt>{label}</dt><dd>Unknown"
     assert row in panel(user, bucket)
     assert row not in panel(console, bucket)
+
+
+@pytest.mark.usefixtures("version")
+@pytest.mark.parametrize("action", ["move", "copy"])
+def test_transfer_into_public_folder_asks_unless_already_public(console, s3, bucket, action):
+    def send(route, **fields):
+        return console.post(f"/buckets/{bucket}/{route}", data=fields, follow_redirects=True).text
+
+    public = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": f"arn:aws:s3:::{bucket}/www/*",
+    }
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [public]}))
+    assert "can let anyone read" in send("object/move?object=docs/a", to="www/a")
+    warning = send("moves", action=action, key="docs/a", to=f"{bucket}/www/")
+    assert "can let anyone read" in warning
+    assert s3.list_objects_v2(Bucket=bucket, Prefix="www/")["KeyCount"] == 0
+    submit(console, warning, "run")
+    send("moves", action=action, key="www/a", to=f"{bucket}/www/old/")
+    assert s3.list_objects_v2(Bucket=bucket, Prefix="www/old/")["KeyCount"] == 1

@@ -13,6 +13,9 @@ LIST, GRID = f"{FOLDER}&view=list", f"{FOLDER}&view=grid"
 OTHERS = "budget.xlsx contract.pdf demo.mp4 interview.mp3 notes.md setup.py site.zip talk.pptx unknown.bin"
 SELECT = "for (const box of [...document.querySelectorAll('#objects tbody input')].slice(1, 5)) box.click();"
 SCREENS = {
+    "question before a restore": Screen(
+        "/buckets/suspended/versions?key=notes.md", ".question", "$('[name=version]').click()"
+    ),
     "grid": Screen(GRID, "[data-key$='IMG_2.jpg'] img"),
     "selection in the grid": Screen(GRID, "#list .count:not(:empty)", SELECT),
     "list": Screen(LIST, "#objects"),
@@ -38,6 +41,10 @@ def files(s3):
     contents |= {"Drafts/": b"", "Summer holidays in the north of Norway/a": b"x", "long name " * 12: b""}
     for name, content in contents.items():
         s3.put_object(Bucket="team-files", Key=f"2026/{name}", Body=content)
+    s3.create_bucket(Bucket="suspended")
+    for status in ("Enabled", "Suspended"):
+        s3.put_bucket_versioning(Bucket="suspended", VersioningConfiguration={"Status": status})
+        s3.put_object(Bucket="suspended", Key="notes.md", Body=status)
 
 
 @pytest.mark.usefixtures("files")

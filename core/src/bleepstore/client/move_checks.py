@@ -127,7 +127,7 @@ async def check_rights(
         content = {"destination": destination, "folders": pairs}
         replies.append(await _call(client, bucket, "move-rights", common[: common.rfind("/") + 1], content))
     sentences = {
-        "losing": "Rights do not move with a folder. Access is lost for {}.",
+        "losing": "Permissions do not move with a folder. Access is lost for {}.",
         "gaining": "A policy denies access only under the old name. Access opens for {}.",
     }
     return [

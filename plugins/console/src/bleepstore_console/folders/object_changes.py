@@ -14,6 +14,7 @@ from starlette.routing import Route
 
 from bleepstore_console.folders import folder
 from bleepstore_console.forms import KIB, FormLimits
+from bleepstore_console.moving.public_destination import check_public_access
 from bleepstore_console.notices import Undo
 from bleepstore_console.objects.files import file_name
 from bleepstore_console.objects.multipart_copy import Location, Source
@@ -65,7 +66,7 @@ async def move(visitor: Visitor, bucket: str, key: str, form: FormData) -> str:
         new += file_name(key)
     if new == key:
         return key
-    if visitor.server.is_bleepstore and form.get("confirmed") != new:
+    if form.get("confirmed") != new:
         await _warn(visitor, bucket, key, new)
     mover = Mover(visitor.client, is_bleepstore=visitor.server.is_bleepstore)
     await mover.move(await mover.find(Location(bucket, key)), Location(bucket, new))
@@ -86,8 +87,11 @@ async def _warn(visitor: Visitor, bucket: str, key: str, new: str) -> None:
     async def pages() -> AsyncIterator[list[tuple[str, str]]]:
         yield [(key, new)]
 
-    files = await check_files(visitor.client, bucket, bucket, pages())
-    if warnings := [*files.expirations, *filter(None, [files.copying])]:
+    warnings = await check_public_access(visitor.client, bucket, bucket, pages())
+    if visitor.server.is_bleepstore:
+        files = await check_files(visitor.client, bucket, bucket, pages())
+        warnings += [*files.expirations, *filter(None, [files.copying])]
+    if warnings:
         raise _Unconfirmed(warnings, new)
 
 

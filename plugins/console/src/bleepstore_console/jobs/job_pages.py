@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping, Sequence
+from typing import Any
 from urllib.parse import quote
 
 from bleepstore.client import ClientError
@@ -62,8 +64,7 @@ async def show(visitor: Visitor) -> Response:
     deletion_note = ""
     is_deletion = bool(stored.operation and stored.operation.s3_delete_object)
     if is_asking and is_deletion and tasks:
-        keys = [task["key"] or "" for task in tasks]
-        deletion_note = await _deletion_note(visitor, stored, tasks[0]["bucket"], keys)
+        deletion_note = await _deletion_note(visitor, stored, tasks)
     is_copy = bool(stored.operation and stored.operation.s3_put_object_copy)
     effect = effect_of(stored.operation, deletion_note=deletion_note)
     return await visitor.page(
@@ -84,14 +85,17 @@ async def show(visitor: Visitor) -> Response:
     )
 
 
-async def _deletion_note(visitor: Visitor, job: JobDescriptor, bucket: str | None, keys: list[str]) -> str:
-    """Whether the objects that the job deletes can be restored. ``keys``: those on the page.
+async def _deletion_note(visitor: Visitor, job: JobDescriptor, tasks: Sequence[Mapping[str, Any]]) -> str:
+    """Whether the objects that the job deletes can be restored. ``tasks``: those on the page.
 
     A manifest in a bucket can name versions and several buckets, so nothing is promised for it.
     """
     spec = job.manifest.spec if job.manifest else None
-    if not bucket or (spec and spec.format != UPLOADED):
+    bucket = tasks[0]["bucket"]
+    are_plain_keys = all(task["bucket"] == bucket and not task["version_id"] for task in tasks)
+    if not bucket or not are_plain_keys or (spec and spec.format != UPLOADED):
         return "This cannot be undone."
+    keys = [task["key"] for task in tasks]
     recovery = await recovery_of(visitor.client, bucket, keys)
     if recovery.versioning != "Enabled":
         return recovery.sentence

@@ -25,6 +25,7 @@ from bleepstore_console.moving.entry_names import MAX_NUMBERS, name_of, numbered
 from bleepstore_console.moving.journal import Change
 from bleepstore_console.moving.operation import Operation
 from bleepstore_console.moving.plan import VERBS, Plan
+from bleepstore_console.moving.public_destination import check_public_access
 from bleepstore_console.objects.multipart_copy import Location, Source
 from bleepstore_console.objects.object_mover import Mover, NameTaken, SourceRemains, Written
 from bleepstore_console.sections.form_values import invalid
@@ -121,7 +122,7 @@ class Transfer(Operation):
                 self._fail(pair[0], error)
 
         if self._pages is None:
-            if mover.is_bleepstore and not await self._may_begin(mover):
+            if not await self._may_begin(mover):
                 return False
             self.total = await self._count(mover)
             self._pages = self.plan.pages(mover.client)
@@ -150,7 +151,8 @@ class Transfer(Operation):
         Returns False if the work is stopped, or if the visitor must answer a question first.
         """
         self.waiting = []
-        if self.plan.folders or len(self.plan.keys) > 1:
+        has_several = bool(self.plan.folders) or len(self.plan.keys) > 1
+        if mover.is_bleepstore and has_several:
             quota = await self._check_quota(mover, self.answer or "keep")
             if quota.refusal and quota.taken and not self.answer:
                 taken, quota = quota.taken, await self._check_quota(mover, "skip")
@@ -158,17 +160,23 @@ class Transfer(Operation):
                     self.waiting = taken
                     return False
             self._follow(quota)
-        if self.action != "copy" and not self._has_warned and not self.stopped:
+        if not self._has_warned and not self.stopped:
             self._has_warned = True
+            await self._collect_warnings(mover)
+        return not (self.stopped or self.has_warnings)
+
+    async def _collect_warnings(self, mover: Mover) -> None:
+        pages = self._checked_pages(mover)
+        self.warnings = await check_public_access(mover.client, self.bucket, self.target_bucket, pages)
+        if mover.is_bleepstore and self.action != "copy":
             folders = self.plan.folders.items()
-            self.warnings = await check_rights(mover.client, self.bucket, self.target_bucket, folders)
+            self.warnings += await check_rights(mover.client, self.bucket, self.target_bucket, folders)
             files = await check_files(
                 mover.client, self.bucket, self.target_bucket, self._checked_pages(mover)
             )
             self.folders = list(folders) if files.serves_folder else []
             self._moves_files = files.serves_folder
             self.file_warnings = [*files.expirations, *filter(None, [files.copying])]
-        return not (self.stopped or self.has_warnings)
 
     async def _checked_pages(self, mover: Mover) -> AsyncIterator[list[tuple[str, str]]]:
         async for page in self.plan.pages(mover.client):
