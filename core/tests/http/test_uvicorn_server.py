@@ -57,3 +57,24 @@ async def test_socket_that_cannot_listen_raises_before_the_block():
     with socket.socket(type=socket.SOCK_DGRAM) as datagrams, pytest.raises(ValueError, match="Stream Socket"):
         async with new_server().listening([datagrams]):
             pytest.fail("the block ran")
+
+
+async def test_application_that_returns_after_a_failed_write_logs_no_error(caplog):
+    stopped = asyncio.Event()
+
+    async def download(scope: Any, receive: Any, send: Any) -> None:
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        client.close()
+        try:
+            while True:
+                await send({"type": "http.response.body", "body": b"piece", "more_body": True})
+        except OSError:
+            stopped.set()
+
+    server = UvicornServer(download, grace=60, tls=None, **page_options(Settings()))
+    listening = socket.create_server(("127.0.0.1", 0))
+    async with server.listening([listening]):
+        with socket.create_connection(listening.getsockname()) as client:
+            client.sendall(b"GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+            await stopped.wait()
+    assert [record.message for record in caplog.records if record.levelno >= logging.ERROR] == []

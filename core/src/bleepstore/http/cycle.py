@@ -206,7 +206,9 @@ class RequestCycle:
                 await self.check_client()
             await work(self)
             if not self.response_complete and not self.disconnected:
-                log.error("The application returned without completing its reply.")
+                # After a failed write, ``disconnected`` is only set in the next turn of the loop.
+                if not self._connection.transport.is_closing():
+                    log.error("The application returned without completing its reply.")
                 self._connection.transport.abort()
         except ReplyCut:  # before its base class ClientGone, because an abort discards unsent bytes
             self._connection.transport.close()
