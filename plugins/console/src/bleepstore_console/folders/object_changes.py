@@ -14,13 +14,13 @@ from starlette.routing import Route
 
 from bleepstore_console.folders import folder
 from bleepstore_console.forms import KIB, FormLimits
-from bleepstore_console.moving.public_destination import check_public_access
 from bleepstore_console.notices import Undo
 from bleepstore_console.objects.files import file_name
 from bleepstore_console.objects.multipart_copy import Location, Source
 from bleepstore_console.objects.object_mover import Mover
 from bleepstore_console.objects.object_panel import FailedChange, panel_address
 from bleepstore_console.objects.object_properties import SYSTEM_METADATA
+from bleepstore_console.objects.public_destination import check_public_access
 from bleepstore_console.rendering import address
 from bleepstore_console.sections.form_values import invalid, named_values
 from bleepstore_console.sections.tags import tag_set

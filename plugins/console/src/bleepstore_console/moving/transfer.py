@@ -25,9 +25,9 @@ from bleepstore_console.moving.entry_names import MAX_NUMBERS, name_of, numbered
 from bleepstore_console.moving.journal import Change
 from bleepstore_console.moving.operation import Operation
 from bleepstore_console.moving.plan import VERBS, Plan
-from bleepstore_console.moving.public_destination import check_public_access
 from bleepstore_console.objects.multipart_copy import Location, Source
 from bleepstore_console.objects.object_mover import Mover, NameTaken, SourceRemains, Written
+from bleepstore_console.objects.public_destination import check_public_access
 from bleepstore_console.sections.form_values import invalid
 
 ANSWERS = ("skip", "keep", "replace")
