@@ -114,7 +114,7 @@ def test_bucket_policy_that_names_a_user_applies_to_its_sessions(
             assert outcome(connect("s3", session).get_object, Bucket=bucket, Key="a") == expected
 
 
-def test_federated_user_without_a_policy_has_no_rights(server, connect, s3, bucket):
+def test_federated_user_without_a_policy_has_no_permissions(server, connect, s3, bucket):
     keys = connect("sts").get_federation_token(Name="visitor")["Credentials"]
     session = KeyPair("", keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
     bucket_policy(s3, bucket, allow("s3:GetObject", f"{bucket}/*"), "*")

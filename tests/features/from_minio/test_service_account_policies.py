@@ -39,7 +39,7 @@ def write_back(scene, key):
     edit(scene, key, json.loads(info(scene, key)["policy"]))
 
 
-def test_key_of_root_with_empty_statement_has_no_rights_also_after_writing_back(scene):
+def test_key_of_root_with_empty_statement_has_no_permissions_also_after_writing_back(scene):
     key = scene.service_account(FIRST, policy=EMPTY)
     assert rights(scene, key) == NONE
     assert outcome(connect(scene.url, "iam", key).list_users) == DENIED

@@ -100,7 +100,7 @@ class Guards:
         host = request.headers.get("host", "")
         if not is_private_name(host, self._names):
             return (
-                f"The console is not opened under the name {host[:253]}, which a stranger could have "
+                f"The console is not opened under the name {host[:253]}, which anyone could have "
                 "registered. If it is yours, add it to server.domains, or set console.public_url."
             )
         if host.lower().partition(":")[0].rstrip(".").endswith(f".{WEBSITE_DOMAIN}"):

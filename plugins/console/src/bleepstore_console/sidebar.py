@@ -62,7 +62,7 @@ MAY_ADMINISTER = "may administer"
 """The note of a session whether this person may call the admin API."""
 
 MAY_SEE_KEYS = "may see keys"
-"""The note of a session whether this person may at least see the own keys."""
+"""The note of a session whether this person may at least see their own keys."""
 
 
 async def places(server: ConsoleServer, client: Client, notes: dict[str, object]) -> Sequence[SidebarLink]:

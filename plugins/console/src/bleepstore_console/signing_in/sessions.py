@@ -32,7 +32,7 @@ Attempt = tuple[str, str]
 
 @dataclass(eq=False)
 class Person:
-    """An account, or a user of the first account, with all its keys."""
+    """An account, or a user of the root account, with all its keys."""
 
     name: str
     allowance: Allowance

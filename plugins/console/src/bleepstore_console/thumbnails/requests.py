@@ -1,7 +1,7 @@
 """Sends the thumbnail of an object. The server stores none.
 
 The browser keeps a thumbnail with the ETag of its object, and asks before each use. The question is a
-conditional GetObject with the visitor's keys, so the next person at this browser needs the right, too.
+conditional GetObject with the visitor's keys, so the next person at this browser needs permission too.
 Authority: https://www.rfc-editor.org/rfc/rfc9111#section-5.2.2.4
 """
 

@@ -33,7 +33,7 @@ class NewKey:
     """Empty if the visitor chose it."""
     missing_buckets: Sequence[str]
     missing_folders: Mapping[str, MissingFolder]
-    has_no_rights: bool
+    has_no_permissions: bool
     own: OwnFolders
 
 
@@ -80,7 +80,7 @@ async def show_next(
     form: Mapping[str, str],
     granted: NamedPermissions | None = None,
     *,
-    has_no_rights: bool = False,
+    has_no_permissions: bool = False,
 ) -> Response:
     """Redirect to the page of a new key. The secret is in no URL.
 
@@ -96,7 +96,7 @@ async def show_next(
         secret_key=generated,
         missing_buckets=await missing_buckets(visitor.client, named),
         missing_folders=await missing_folders(visitor.client, named),
-        has_no_rights=has_no_rights,
+        has_no_permissions=has_no_rights,
         own=await _own_folders(visitor, key.id, Secret(generated or form.get("secret_key", ""))),
     )
     return RedirectResponse("/users/new-key", 303)

@@ -57,7 +57,7 @@ async def add(visitor: Visitor) -> Response:
             result = f"The user {name} was created without a key, and could not be deleted ({remains.code})"
         return await refuse(visitor, "user", form, result, error)
     visitor.tell(f"Created the user {name}.")
-    return await show_next(visitor, created, form, permissions, has_no_rights=permissions is None)
+    return await show_next(visitor, created, form, permissions, has_no_permissions=permissions is None)
 
 
 async def grant(visitor: Visitor) -> Response:
