@@ -96,7 +96,7 @@ async def show_next(
         secret_key=generated,
         missing_buckets=await missing_buckets(visitor.client, named),
         missing_folders=await missing_folders(visitor.client, named),
-        has_no_permissions=has_no_rights,
+        has_no_permissions=has_no_permissions,
         own=await _own_folders(visitor, key.id, Secret(generated or form.get("secret_key", ""))),
     )
     return RedirectResponse("/users/new-key", 303)
