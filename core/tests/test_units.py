@@ -1,6 +1,7 @@
 """Durations and sizes as users write and read them, and the progress bar."""
 
 import pytest
+from bleepstore._time_units import seconds_in_words
 from bleepstore.settings import Duration
 from bleepstore.terminal import format_bar, format_bytes, format_duration
 
@@ -21,6 +22,11 @@ def test_duration_refuses_other_texts(text: str) -> None:
 def test_formatted_duration_has_the_two_largest_units() -> None:
     texts = [*map(format_duration, (0, 59.9, 60, 3725, 86_400, 86_460, 90_061))]
     assert texts == ["0 s", "59 s", "1 min", "1 h 2 min", "1 d", "1 d", "1 d 1 h"]
+
+
+def test_duration_in_words_has_its_two_largest_units():
+    texts = [seconds_in_words(seconds) for seconds in (-1, 0.9, 61, 86_460, 273_601)]
+    assert texts == ["0 seconds", "0 seconds", "1 minute 1 second", "1 day", "3 days 4 hours"]
 
 
 def test_formatted_size_is_rounded_before_its_unit_is_chosen() -> None:

@@ -66,7 +66,7 @@ class Call:
         if user is not None:
             name = f"user {user.name}"
         elif account is None or account.is_administrator:
-            name = "the first account"
+            name = "the root account"
         else:
             name = f"account {account.display_name}"
         return name if session is None else f"{name} (session {session.name})"

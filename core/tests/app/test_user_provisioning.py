@@ -30,7 +30,7 @@ SETTINGS = Settings(
 
 @pytest.fixture
 async def app_with_full_disk(tmp_path, monkeypatch):
-    """The disk has room again after ``monkeypatch.undo()``."""
+    """The disk has space again after ``monkeypatch.undo()``."""
     apply = SqliteEngine.apply
 
     async def refuse_users(engine, command):

@@ -69,8 +69,8 @@ async def test_disks_are_tried_only_after_a_write(disks, root, monkeypatch):
     [
         ([ROOMY, READ_ONLY], "warning", "New files go to the other disks."),
         ([READ_ONLY, ROOMY], "critical", "so all writes can fail."),
-        ([replace(ROOMY, state="drained"), READ_ONLY], "critical", "No other disk has room for new files."),
-        ([replace(ROOMY, free=0), READ_ONLY], "critical", "No other disk has room for new files."),
+        ([replace(ROOMY, state="drained"), READ_ONLY], "critical", "No other disk has space for new files."),
+        ([replace(ROOMY, free=0), READ_ONLY], "critical", "No other disk has space for new files."),
     ],
 )
 def test_unwritable_disk_is_critical_if_writes_fail(disks, severity, effect):

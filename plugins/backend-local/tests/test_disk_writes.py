@@ -216,7 +216,7 @@ async def test_write_does_not_wait_for_disk_that_hangs(storage, disks, put, monk
 
 
 async def test_file_larger_than_any_free_space_is_refused_until_another_process_deletes(storage, disks):
-    with pytest.raises(OutOfSpace, match="no active disk has room for 996147200 bytes"):
+    with pytest.raises(OutOfSpace, match="no active disk has space for 996147200 bytes"):
         await stage(storage, 950 * MIB)
     disks.free["third"] = 990 * MIB
     await (await stage(storage, 950 * MIB)).discard()
@@ -224,7 +224,7 @@ async def test_file_larger_than_any_free_space_is_refused_until_another_process_
 
 async def test_write_without_room_is_unavailable_if_a_disk_is_missing(storage, disks):
     disks.unmount("second")
-    with pytest.raises(Unavailable, match=r"second .*and no other disk has room"):
+    with pytest.raises(Unavailable, match=r"second .*and no other disk has space"):
         await stage(storage, 600 * MIB)
 
 

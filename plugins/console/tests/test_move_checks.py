@@ -91,7 +91,7 @@ def test_user_who_may_not_read_the_quota_is_refused_before_the_first_object(
     source, target = new_bucket(s3, KEYS), new_bucket(s3)
     command("admin", "quota", target, "--objects", 3)
     user = sign_in_with({"ListBucket": source, "*Object": f"{source}/a/*", "PutObject": f"{target}/in/*"})
-    assert "too small by 1 object: this needs room for 4 objects." in move(
+    assert "too small by 1 object: this needs space for 4 objects." in move(
         user, source, f"{target}/in/", action
     )
     assert (keys(s3, source), keys(s3, target)) == (KEYS, [])

@@ -113,7 +113,7 @@ async def test_node_with_wrong_clock_refuses_writes_until_it_is_correct(
     process_time = clocks.process_time
     clocks.process_time = lambda node, ahead, now: process_time(node, ahead - difference, now)
     await async_wait_for(lambda: chosen.engine._writer.service.is_out)
-    with pytest.raises(MetadataBusy, match="1 min ahead of the clocks of most other nodes"):
+    with pytest.raises(MetadataBusy, match="1 minute ahead of the clocks of most other nodes"):
         await chosen.put(bucket, "k")
     await other.put(bucket, "k")
     assert not chosen.engine.runs_store_tasks

@@ -56,7 +56,7 @@ async def test_token_is_renewed_again_and_each_fault_is_logged_once(vault, tmp_p
     task = asyncio.create_task(transit_token.keep_token(settings, services))
     try:
         await reported(vault.root_token, "does not expire")
-        await reported(token := create_token(vault, no_parent=True, period="1h"), "is valid for 1 h")
+        await reported(token := create_token(vault, no_parent=True, period="1h"), "is valid for 1 hour")
         assert caplog.messages == []
         vault.call("POST", "auth/token/revoke", token=token)
         await reported(token, "the token cannot be renewed: .* is wrong or has expired.*")

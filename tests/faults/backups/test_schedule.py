@@ -152,7 +152,7 @@ def test_backups_are_overdue_while_a_command_keeps_the_lock(store):
     with ExitStack() as command:
         command.enter_context(locked_record(store.data, store.url))
         with backing_up(store, prelude=prelude) as server:
-            assert "is due every 1 s" in wait_for_problem(server, "backup-overdue")["text"]
+            assert "is due every 1 second" in wait_for_problem(server, "backup-overdue")["text"]
             command.close()
             wait_until_resolved(server)
 
@@ -181,7 +181,7 @@ def test_silent_target_delays_no_client_and_the_run_ends_with_the_server(store, 
 def test_run_that_hangs_or_is_killed_is_a_failure(store):
     prelude = SCHEDULE + "child_run.HANG_TIMEOUT = 8"
     with silent_service(store) as service, backing_up(store, environ=CREDENTIALS, prelude=prelude) as server:
-        assert "no progress for 8 s" in wait_for_problem(server, "backup-failed")["text"]
+        assert "no progress for 8 seconds" in wait_for_problem(server, "backup-failed")["text"]
         service.close()
 
         def is_reported():

@@ -46,7 +46,7 @@ def test_wrong_credentials_are_named(service, store):
     for name, value in service.receive(store).environ.items():
         store.environ[name] = wrong.get(value) or value.replace(azurite.KEY, wrong[azurite.KEY])
     for message in refusals(store):
-        assert "Check the URL, the credentials and their rights" in message
+        assert "Check the URL, the credentials and their permissions" in message
         assert "hush" not in message
 
 
@@ -120,7 +120,7 @@ def test_user_who_may_only_read_restores(store, tmp_path):
         as_user("reader", "s3:GetObject")
         assert store.objects(store.restore()) == FILES
         store.put({"photos/new": b"new"})
-        assert "Check the URL, the credentials and their rights" in store.back_up(status=2)
+        assert "Check the URL, the credentials and their permissions" in store.back_up(status=2)
     finally:
         server.kill()
 

@@ -197,10 +197,10 @@ def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, s
     assert disks(server, "drain", root_of(server), "--no-wait").returncode == 0
     ballast.write_bytes(bytes(shutil.disk_usage(small).free - 6 * MB))
     server.start()
-    wait_for(lambda: "no other disk has room" in disks(server, "list").stdout)
+    wait_for(lambda: "no other disk has space" in disks(server, "list").stdout)
     assert 0 < json.loads(disks(server, "list", "--json").stdout)["disks"][0]["progress"] < 1
     status = run_command("status", "--endpoint", server.url, "--config", server.configure())
-    assert "no other disk has room" in " ".join(status.stdout.split())
+    assert "no other disk has space" in " ".join(status.stdout.split())
     ballast.unlink()
     wait_for(lambda: states(server) == ["drained", "active"])
     check_all(server, MB)

@@ -49,7 +49,7 @@ def test_create_and_delete_bucket_make_and_remove_folder(server, unused):
 def test_other_account_cannot_create_bucket(server, unused):
     reply = Wire(server, SECOND).ask("PUT", f"/{unused.name}")
     assert reply.error() == (403, "AccessDenied")
-    assert b"first account" in reply.body
+    assert b"root account" in reply.body
     assert not unused.exists()
 
 

@@ -27,7 +27,7 @@ def name_refusal(services: Services, name: str, *, is_first_account: bool) -> st
     reason = "a bucket named minio would replace /minio/health/live and the other paths of MinIO"
     if services.dialect is not None and services.dialect.name == "minio":
         return f"{reason}, so a store with the dialect minio cannot get one"
-    return None if is_first_account else f"{reason}, so only the first account's own key can create it"
+    return None if is_first_account else f"{reason}, so only the root credentials can create it"
 
 
 def creation_refusal(x: Exchange, name: str) -> str | None:

@@ -102,7 +102,7 @@ def _compare(
                 reason = " The old names keep their versions, which count as well."
             result.refusal = (
                 f"The quota of the {holder} is too small by {_amount(needed - free, unit)}: "
-                f"this needs room for {_amount(needed, unit)}.{reason}"
+                f"this needs space for {_amount(needed, unit)}.{reason}"
             )
         elif free is not None and each:
             at_once = (free - quota[unit]) // each

@@ -12,11 +12,11 @@ from dataclasses import replace
 from itertools import pairwise
 from pathlib import PurePath
 
-from bleepstore._time_units import HOUR
+from bleepstore._time_units import HOUR, seconds_in_words
 from bleepstore.monitoring.backup_targets import Target, cause_of, findings, take_over_remedy, targets_of
 from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, NodeStatus, Problem
-from bleepstore.terminal import format_duration, format_time
+from bleepstore.terminal import format_time
 
 MIN_INTERVAL = 20 * HOUR
 """Backups that are closer together count as one, so a few manual attempts are not taken for a schedule."""
@@ -229,7 +229,7 @@ def _overdue(runs: Sequence[BackupRun], unrecorded: int, *, is_running: bool) ->
         kind="backup-overdue",
         severity="warning",
         text=(
-            f"There was a backup{where} at least every {format_duration(longest / 1000)}, but none has been "
+            f"There was a backup{where} at least every {seconds_in_words(longest / 1000)}, but none has been "
             f"completed since that of {format_time(last.began)} in {last.place}."
         ),
         remedy=f"Check the timer or the cron job, and run `{last.command}`. {_how_to_end(last)}",

@@ -6,11 +6,11 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 
-from bleepstore._time_units import HOUR, MINUTE
+from bleepstore._time_units import HOUR, MINUTE, seconds_in_words
 from bleepstore.admin_calls import Json, iso
 from bleepstore.metrics import MetricFamily
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
-from bleepstore.terminal import format_duration, format_time
+from bleepstore.terminal import format_time
 
 
 class Target:
@@ -89,7 +89,7 @@ class Target:
             state = f"the newest one is of {format_time(self.saved.newest)}"
         if now < due:
             return None
-        every = format_duration(self.pause / 1000) + (self.schedule.at and f" at {self.schedule.at}")
+        every = seconds_in_words(self.pause / 1000) + (self.schedule.at and f" at {self.schedule.at}")
         return Problem(
             kind="backup-overdue",
             subject=self.place,
@@ -193,7 +193,7 @@ def findings(run: BackupRun) -> Iterator[Problem]:
             text=f"The check of the backups at {run.place} has found faults. {run.findings}",
             remedy=(
                 f"Check the disks of the target and who can write there, and run `{command}`. The problem "
-                f"ends with the first run after the faults are mended: `{run.command}`."
+                f"ends with the first run after the faults are fixed: `{run.command}`."
             ),
             since=run.checked,
         )

@@ -16,12 +16,12 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from bleepstore._time_units import DAY, HOUR
+from bleepstore._time_units import DAY, HOUR, seconds_in_words
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.problems import Problem
-from bleepstore.terminal import format_duration, format_time
+from bleepstore.terminal import format_time
 
 DOCUMENT = "clock"
 MAX_DAYS = 45
@@ -187,7 +187,7 @@ async def record_jump(services: Services) -> None:
 def _problem(record: ClockRecord, now: int) -> Problem:
     confirm = "run `bleepstore admin confirm-clock`"
     if record.is_jump(now):
-        jump = format_duration(abs(now - record.time) / 1000)
+        jump = seconds_in_words(abs(now - record.time) / 1000)
         way = "after" if now > record.time else "before"
         cause = (
             f"the clock shows {format_time(now)}, which is {jump} {way} the last time that the store knows "

@@ -23,7 +23,7 @@ from bleepstore.storage import ReadOnly
 from bleepstore.upkeep.missing_buckets import find_bucket
 
 ONLY_FIRST_ACCOUNT = (
-    "This server serves a folder, whose files belong to its first account. Only that account and its users "
+    "This server serves a folder, whose files belong to its root account. Only that account and its users "
     "can create buckets."
 )
 _OF_OBJECTS = (Load.OBJECT, Load.OBJECT_DATA)

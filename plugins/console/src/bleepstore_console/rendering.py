@@ -8,11 +8,11 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 import jinja2
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client.pages import in_turns
 from bleepstore.terminal import counted, format_bytes, format_time
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
-from bleepstore_console.durations import duration, spell_out_durations
 from bleepstore_console.field_values import to_field
 from bleepstore_console.file_types import file_type
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
@@ -41,7 +41,11 @@ def ago(time: datetime | None, now: datetime | None = None) -> str:
     if seconds < 60:
         return "just now"
     unit = next(unit for unit in (SECONDS_PER_DAY, 3600, 60) if seconds >= unit)
-    return format_time(time) if seconds >= 8 * SECONDS_PER_DAY else f"{duration(seconds // unit * unit)} ago"
+    return (
+        format_time(time)
+        if seconds >= 8 * SECONDS_PER_DAY
+        else f"{seconds_in_words(seconds // unit * unit)} ago"
+    )
 
 
 def day(time: datetime | None, now: datetime | None = None) -> str:
@@ -51,7 +55,14 @@ def day(time: datetime | None, now: datetime | None = None) -> str:
     days = ((now or datetime.now(UTC)).date() - time.date()).days
     if days < 1:
         return "today"
-    return "yesterday" if days == 1 else f"{duration(days * SECONDS_PER_DAY)} ago"
+    return "yesterday" if days == 1 else f"{seconds_in_words(days * SECONDS_PER_DAY)} ago"
+
+
+def interval(seconds: float) -> str:
+    """Format the time after "every" or "per": ``hour``, ``15 minutes``."""
+    text = seconds_in_words(seconds)
+    is_one_unit = seconds in (1, 60, 3600, SECONDS_PER_DAY)
+    return text.removeprefix("1 ") if is_one_unit else text
 
 
 def address(path: str, /, **query: Any) -> str:
@@ -70,7 +81,7 @@ def _environment() -> jinja2.Environment:
         lstrip_blocks=True,
     )
     environment.filters.update(size=size, ago=ago, day=day, time=format_time)
-    environment.filters.update(duration=duration, spell_out_durations=spell_out_durations)
+    environment.filters.update(duration=seconds_in_words)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
     environment.globals.update(folders_and_objects=folders_and_objects)

@@ -78,7 +78,7 @@ async def authorize(call: Call) -> None:
         await _authorize_sts(call)
         return
     if not identity.account.is_administrator:
-        raise IamError("AccessDenied", "Only the first account (auth.access_key) and its users can call IAM.")
+        raise IamError("AccessDenied", "Only the root account (auth.access_key) and its users can call IAM.")
     if identity.user is None and not identity.is_restricted:
         return
     tags = requested_tags(call)

@@ -204,12 +204,12 @@ async def _policies_alone(
     if account is None:
         return "implicitDeny", f"anonymous requests have no policy that allows {action}"
     if action.lower().startswith("iam:") and not account.is_administrator:
-        return "implicitDeny", "only the first account (auth.access_key) and its users can call IAM"
+        return "implicitDeny", "only the root account (auth.access_key) and its users can call IAM"
     permission = Permission(action=action, right=AclRight.SIGNED, on=Scope.SERVICE)
     x = _exchange(call, identity, call.x.operation)
     access = Access(identity=identity, permission=permission, exchange=x, facts=facts)
     decision = await decide_by_policies(access, resource)
-    return _DECISIONS[decision], access.rule or "an account has all rights to its own resources"
+    return _DECISIONS[decision], access.rule or "an account has full access to its own resources"
 
 
 async def _request(
@@ -251,7 +251,7 @@ async def _request(
         return _DECISIONS[Decision.DENY], reason
     decision = await decide(access)
     if decision is Decision.ALLOW:
-        return _DECISIONS[decision], access.rule or "the owner has all rights, or an ACL grants this"
+        return _DECISIONS[decision], access.rule or "the owner has full access, or an ACL grants this"
     return _DECISIONS[decision], refusal(access)
 
 

@@ -10,7 +10,7 @@ import logging
 import time
 from statistics import median
 
-from bleepstore.terminal import format_duration
+from bleepstore._time_units import seconds_in_words
 
 TOLERANCE = 5000
 """Maximum difference of clocks in milliseconds."""
@@ -67,7 +67,7 @@ class ClockCheck:
         error = self.error(now)
         if error and not self.fault:
             way = "behind" if error > 0 else "ahead of"
-            difference = format_duration(round(abs(error) / 1000))
+            difference = seconds_in_words(round(abs(error) / 1000))
             self.fault = f"the clock of this node is {difference} {way} the clocks of most other nodes"
             log.error("%s; it is out of service until its clock is correct: check NTP", self.fault)
         elif self.fault and not error:

@@ -53,7 +53,7 @@ def _metadata_remedy(size: int, disks: Sequence[DiskStatus], file_system: int | 
         return remedy
     drain = f"`bleepstore disks drain {shlex.quote(printable(shared.path))}`"
     return (
-        f"{remedy} Or move its objects to the other disks with {drain}. If they lack the room, first {ADD}."
+        f"{remedy} Or move its objects to the other disks with {drain}. If they lack the space, first {ADD}."
     )
 
 

@@ -35,8 +35,8 @@ _BY_REASON = {
         "An anonymous client cannot start a multipart upload, even with s3:PutObject. Sign the request, or "
         "upload the object in one piece."
     ),
-    "Only the first account (auth.access_key) and its users can call IAM": (
-        "No other account has the actions of IAM. Sign with a key of the first account or of its users."
+    "Only the root account (auth.access_key) and its users can call IAM": (
+        "No other account has the actions of IAM. Sign with a key of the root account or of its users."
     ),
     "object lock: the version has a legal hold": (
         "A legal hold protects the version. Remove it with PutObjectLegalHold."

@@ -183,7 +183,7 @@ async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: 
         )
     if largest > (most := max(capacities.values())):
         raise CommandFailed(
-            f"{path}: its largest file needs {format_bytes(largest)}, and no other disk has room for more "
+            f"{path}: its largest file needs {format_bytes(largest)}, and no other disk has space for more "
             f"than {format_bytes(most)}, so {format_bytes(largest - most)} are missing: {remedy}"
         )
 

@@ -79,7 +79,7 @@ def _unwritable(disk: DiskStatus, *, is_first: bool, has_target: bool) -> Proble
 
 
 def _writes(has_target: bool) -> str:
-    return "New files go to the other disks." if has_target else "No other disk has room for new files."
+    return "New files go to the other disks." if has_target else "No other disk has space for new files."
 
 
 def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:

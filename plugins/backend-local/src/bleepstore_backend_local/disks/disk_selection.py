@@ -145,9 +145,9 @@ class Chooser:
             if usage is None and space in self._allowed:
                 reason = reason or HANGS
             if reason and (usage is None or space.is_missing or usage.free >= self._needed):
-                return DiskMissing(space.disk.root, f"{reason}, and no other disk has room")
-        fault = OutOfSpace(f"no active disk has room for {self._size} bytes")
-        fault.add_note("no disk has room")  # the cause in the list of problems
+                return DiskMissing(space.disk.root, f"{reason}, and no other disk has space")
+        fault = OutOfSpace(f"no active disk has space for {self._size} bytes")
+        fault.add_note("no disk has space")  # the cause in the list of problems
         return fault
 
 

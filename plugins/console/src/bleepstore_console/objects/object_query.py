@@ -8,9 +8,9 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from http import HTTPStatus
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client import ClientError, Object, ObjectFormat, as_table, result_rows
 
-from bleepstore_console.durations import duration
 from bleepstore_console.objects.content_types import GZIP
 from bleepstore_console.objects.csv_choices import CsvChoices
 from bleepstore_console.objects.previews import Preview
@@ -65,7 +65,7 @@ async def object_query(
             return await _run(visitor, bucket, found.key, text, source)
     except TimeoutError:
         return Query(
-            text, error=f"The query was stopped after {duration(TIMEOUT)}. Use bleepstore sql for it."
+            text, error=f"The query was stopped after {seconds_in_words(TIMEOUT)}. Use bleepstore sql for it."
         )
     except ClientError as error:
         if error.code == "InvalidTextEncoding" and source.type == "csv":

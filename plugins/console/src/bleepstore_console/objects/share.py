@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client import ClientError
 from bleepstore.terminal import format_time
 from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT
-from bleepstore_console.durations import duration
 from bleepstore_console.visitor import Visitor, screen
 
-PERIODS = {seconds: duration(seconds) for seconds in (3600, 86_400, 604_800)}
+PERIODS = {seconds: seconds_in_words(seconds) for seconds in (3600, 86_400, 604_800)}
 """Seconds for which a link can work. Signatures end after 7 days at the latest."""
 CLOCK_TOLERANCE = timedelta(minutes=1)
 REVOCATION = (

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client import Client, ClientError
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.durations import duration
 
 MAX_LAG = 900
 """Seconds after which a rule counts as behind, as in the example of an alert."""
@@ -33,7 +33,7 @@ class ShownReplicationRule(NamedTuple):
 
     @property
     def waited(self) -> str:
-        return duration(self.lag)
+        return seconds_in_words(self.lag)
 
     @property
     def is_target_failing(self) -> bool:

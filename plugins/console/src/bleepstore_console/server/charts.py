@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from bleepstore.terminal import format_bytes, format_time
 
-from bleepstore_console.durations import interval
+from bleepstore_console.rendering import interval
 
 MIN_HEIGHT = 1.5
 """Percent. A single error stays visible next to thousands."""

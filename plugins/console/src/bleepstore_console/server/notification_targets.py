@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client import ClientError
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.durations import duration
 from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
@@ -68,7 +68,7 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
         name: target[name] and datetime.fromisoformat(target[name]) for name in ("answered", "failing_since")
     }
     type_name = TYPES.get(target["type"], target["type"])
-    lag = duration(target["lag_seconds"])
+    lag = seconds_in_words(target["lag_seconds"])
     answer = _without_html(target["answer"] or "")
     return {**target, **times, "type": type_name, "lag": lag, "answer": answer, "verdict": _verdict(target)}
 

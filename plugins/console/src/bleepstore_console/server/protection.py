@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from bleepstore.client import Client
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.durations import interval
+from bleepstore_console.rendering import interval
 
 Json = Mapping[str, Any]
 DISKS = {True: "on the same disk as the store", False: "on another disk", None: "not on a permanent disk"}

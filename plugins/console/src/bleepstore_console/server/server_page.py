@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from bleepstore._time_units import seconds_in_words
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.durations import duration
 from bleepstore_console.problem_banner import acknowledge
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.server.protection import backup_target, last_status, protection_of
@@ -41,7 +41,7 @@ async def show(visitor: Visitor) -> Response:
     return await visitor.page(
         "server/server.html",
         node=node,
-        duration=duration(node["uptime_seconds"]),
+        duration=seconds_in_words(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         statuses=statuses,

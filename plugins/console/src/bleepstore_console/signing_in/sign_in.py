@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.client import Client, ClientError
 from bleepstore.secret import Secret
 from starlette.requests import ClientDisconnect, Request
@@ -12,7 +13,6 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from bleepstore_console.console_server import ConsoleServer
-from bleepstore_console.durations import duration
 from bleepstore_console.forms import KIB, FormLimits, read_form
 from bleepstore_console.rendering import render
 from bleepstore_console.sidebar import first_page
@@ -67,7 +67,7 @@ async def sign_in(request: Request) -> Response:
         return page(request, "Enter both keys.", 400, access_key)
     attempt = server.address(request), keys[0]
     if wait := failures.wait(attempt):
-        return page(request, f"Too many wrong sign-ins. Try again in {duration(round(wait))}.", 429)
+        return page(request, f"Too many wrong sign-ins. Try again in {seconds_in_words(round(wait))}.", 429)
     failures.add(attempt)  # before the answer is known, because requests can come at the same time
     refusal = await _try_keys(server, request, *keys)
     if refusal and refusal.code in WRONG_KEYS and secret_key != secret_key.strip():

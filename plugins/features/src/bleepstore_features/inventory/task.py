@@ -11,13 +11,13 @@ import json
 import logging
 from collections.abc import AsyncIterator, Sequence
 
-from bleepstore._time_units import DAY
+from bleepstore._time_units import DAY, seconds_in_words
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.rehearsal_commands import INVENTORY_REPORTS
 from bleepstore.monitoring.failing_work import is_outage
-from bleepstore.terminal import counted, format_duration
+from bleepstore.terminal import counted
 
 from bleepstore_features.inventory import FAILING, INVENTORY
 from bleepstore_features.inventory.configuration import Inventory, read_inventories
@@ -89,7 +89,7 @@ class InventorySchedule(DailySchedule[Inventory]):
                 services.report("inventory", f"report {name} failed: {error}")
                 yield inventory.id, Failure(str(error), is_outage(services, error.__cause__ or error))
                 continue
-            text = f"{name}: {counted(report.rows, 'row')} in {format_duration(report.seconds)}"
+            text = f"{name}: {counted(report.rows, 'row')} in {seconds_in_words(report.seconds)}"
             services.report("inventory", text)
             log.info("wrote inventory report %s, to %s/%s", text, report.destination, report.manifest)
             reported[inventory.id] = started

@@ -37,6 +37,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
     AgedVersion,
@@ -54,7 +55,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import AccessRefused, ReadOnly, StorageFault
-from bleepstore.terminal import counted, format_duration
+from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive, is_expiry_paused
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
@@ -550,7 +551,7 @@ async def _run_and_report(services: Services, bucket: BucketRecord, walk: Walk) 
     except MetadataDamaged as fault:
         problem = f"; stopped: {fault}"
     except StorageFault as fault:
-        problem = f"; stopped, will try again in {format_duration(RETRY_INTERVAL)}: {fault}"
+        problem = f"; stopped, will try again in {seconds_in_words(RETRY_INTERVAL)}: {fault}"
         needs_retry = True
 
     _report(services, bucket, walk, problem)

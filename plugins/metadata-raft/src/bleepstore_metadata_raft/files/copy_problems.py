@@ -51,11 +51,11 @@ async def _full(schedule: RepairSchedule) -> list[Problem]:
         return []
     available = await free_space.available()
     text = (
-        "The node is full and is passed over: new files go to nodes with room. It has room for "
+        "The node is full and is passed over: new files go to nodes with space. It has space for "
         f"{format_bytes(available)}, and keeps {format_bytes(free_space.kept)} free for other data."
     )
     if passed_over:
-        text += f" It has no room for {counted(passed_over, 'file')} that it should have."
+        text += f" It has no space for {counted(passed_over, 'file')} that it should have."
     return [Problem(kind="node-full", severity="warning", text=text, remedy=ADD_SPACE)]
 
 
@@ -102,7 +102,7 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
             remedy = DISK_REMEDY.format(shlex.quote(min(schedule.missing_disks)))
             yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif too_few > 0 and count.passed_over and count.missing <= count.lost + count.unreachable:
-        text = f"{lack}, because the node is full. It copies them to other nodes if these have room."
+        text = f"{lack}, because the node is full. It copies them to other nodes if they have space."
         if count.fault:
             text += f" The last attempt failed: {count.fault}."
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=ADD_SPACE)
@@ -140,7 +140,7 @@ def _owed(owed: Mapping[str, int]) -> Iterator[Problem]:
                 f"with too few copies, because node {member} did not store "
                 "its copy.",
                 remedy=f"Start node {member}, which then fetches the files, or remove it. "
-                "If it is full, give it room.",
+                "If it is full, add a disk.",
             )
 
 

@@ -13,10 +13,11 @@ import math
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.exchange import Services
 from bleepstore.kms import KeyUnavailable
 from bleepstore.problems import Problem
-from bleepstore.terminal import format_duration, format_time
+from bleepstore.terminal import format_time
 from bleepstore.turns import is_set_within
 
 from bleepstore_upkeep.keys.transit import TokenState, TransitProvider
@@ -121,7 +122,7 @@ async def keep_token(settings: TransitSettings, services: Services) -> None:
             state = (
                 "does not expire"
                 if token.seconds is None
-                else f"is valid for {format_duration(token.seconds)}"
+                else f"is valid for {seconds_in_words(token.seconds)}"
             )
             state = f"{state}; {fault}" if fault else state
         if fault and fault != logged:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from time import monotonic
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import Services
 from bleepstore.interprocess.paged_listings import PagedListings
@@ -22,7 +23,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 from bleepstore.storage import AccessRefused, NotMounted, StorageFault
 from bleepstore.storage.watched import Skipped
-from bleepstore.terminal import counted, format_duration
+from bleepstore.terminal import counted
 from bleepstore.upkeep.findings import NO_BUCKET_NAME, skipped_folder
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.store_listing import readable_buckets
@@ -118,11 +119,11 @@ class Scanner(Scans):
         self._ended = current
         self._has_ended_round = True
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
-        summary = f"{counted(current.files, 'file')} in {format_duration(monotonic() - current.began)}"
+        summary = f"{counted(current.files, 'file')} in {seconds_in_words(monotonic() - current.began)}"
         if is_first and scanned.holder:
             log.info("the first scan of %s has ended: %s", self._storage.place, summary)
         self._services.report(
-            "scan", f"{summary}, {current.adopted:,} changed; next round in {format_duration(pause)}"
+            "scan", f"{summary}, {current.adopted:,} changed; next round in {seconds_in_words(pause)}"
         )
         return pause
 
@@ -213,7 +214,7 @@ class Scanner(Scans):
 
     def _progress(self) -> str:
         return (
-            f"{counted(self._current.files, 'file')} in {format_duration(monotonic() - self._current.began)}"
+            f"{counted(self._current.files, 'file')} in {seconds_in_words(monotonic() - self._current.began)}"
         )
 
     async def _show_progress(self) -> None:

@@ -65,7 +65,7 @@ FILE_FAULTS = (BlobMissing, Damaged)
 """The faults of one file. Their text begins with its name."""
 _REMEDIES = (
     (OutOfSpace, ". The target is full: add space, or remove backups"),
-    (AccessRefused, ". Check the URL, the credentials and their rights"),
+    (AccessRefused, ". Check the URL, the credentials and their permissions"),
     (BlobMissing, ". Check the URL"),
     (ReadOnly, ". Mount the target for writing"),
 )

@@ -57,7 +57,7 @@ class Route:
         try:
             return await choose_target(self.disks, size, [self.source])
         except OutOfSpace as fault:
-            raise NoCapacity(f"no other disk has room for a file of {format_bytes(size)}") from fault
+            raise NoCapacity(f"no other disk has space for a file of {format_bytes(size)}") from fault
         except DiskMissing as fault:
             raise NoCapacity(str(fault)) from fault
 

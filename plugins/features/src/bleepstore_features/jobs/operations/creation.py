@@ -169,7 +169,7 @@ async def add_job_tasks(x: Exchange) -> Reply:
     """
     job = BatchJob(x.services, await requested_job(x))
     if not is_creator(x.identity, job.record):
-        x.refusal = "the job has another creator, whose rights its tasks would have"
+        x.refusal = "the job has another creator, whose permissions its tasks would have"
         raise S3Error("AccessDenied", "Only the creator of a job can add tasks.")
     if not is_uploaded(job):
         raise bad_request("The manifest of this job is not uploaded.")

@@ -25,9 +25,9 @@ MAX_WAIT = 20
 """Seconds."""
 MAX_KEY_BYTES = 1024
 NO_TARGET = "The server makes no backups. Set backup.to and backup.key_file, and restart it."
-TRIAL = "This store is a trial, so its server neither makes nor reads backups."
+TRIAL = "This store is a test restore, so its server neither makes nor reads backups."
 FIRST_KEY_ONLY = (
-    "Only the first account's own key may search backups or get files from them, because a backup has the "
+    "Only the root credentials may search backups or get files from them, because a backup has the "
     "data of all accounts. No policy can allow it."
 )
 

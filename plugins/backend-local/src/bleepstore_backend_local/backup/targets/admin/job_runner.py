@@ -7,10 +7,11 @@ import json
 import signal
 from time import monotonic
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.admin_calls import Json
 from bleepstore.backups.child_command import ChildCommands
 from bleepstore.exchange import Services
-from bleepstore.terminal import DONE, FOUND, INTERRUPTED, CommandFailed, format_duration
+from bleepstore.terminal import DONE, FOUND, INTERRUPTED, CommandFailed
 from bleepstore.turns import cancel_all
 
 from bleepstore_backend_local.backup.settings import spelling_of
@@ -121,7 +122,7 @@ class _Job:
                 for line in await child.lines():
                     self._read_line(line)
                 if self._kind == LIST and monotonic() > deadline:  # a person can cancel the others
-                    raise CommandFailed(f"the target has not answered for {format_duration(HANG_TIMEOUT)}")
+                    raise CommandFailed(f"the target has not answered for {seconds_in_words(HANG_TIMEOUT)}")
         if code not in (DONE, FOUND) or self._summary is None:
             raise CommandFailed(self._reason(code))
         if self._kind == LIST:

@@ -9,9 +9,10 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import NamedTuple
 
+from bleepstore._time_units import seconds_in_words
 from bleepstore.backups.child_command import ChildCommands
 from bleepstore.exchange import Services
-from bleepstore.terminal import DONE, FOUND, INTERRUPTED, format_duration
+from bleepstore.terminal import DONE, FOUND, INTERRUPTED
 
 COMMAND = "bleepstore_backend_local.backup.scheduled_command"
 BUSY = 75
@@ -57,7 +58,7 @@ async def run_child(
                     if text:
                         (first if len(first) < MAX_LINES else last).append(text)
                 if monotonic() - advanced > HANG_TIMEOUT:
-                    waited = format_duration(HANG_TIMEOUT)
+                    waited = seconds_in_words(HANG_TIMEOUT)
                     return Ending(failure=f"it made no progress for {waited}, and was stopped")
             return _ending(child.code, [*first, *last])
     except OSError as error:

@@ -20,14 +20,13 @@ from collections.abc import Iterable
 from pathlib import Path
 from time import monotonic
 
-from bleepstore._time_units import HOUR
+from bleepstore._time_units import HOUR, seconds_in_words
 from bleepstore.backups.child_command import ChildCommands, backup_command, placed_settings
 from bleepstore.backups.recorded_runs import record_failure, recorded_runs
 from bleepstore.exchange import Services
 from bleepstore.problems import BackupRun, BackupSchedule, Problem
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage.folder_urls import folder_of
-from bleepstore.terminal import format_duration
 
 from bleepstore_backend_local.backup.settings import BackupSettings, spelling_of
 from bleepstore_backend_local.backup.targets.schedule.child_run import Ending, log, run_child
@@ -113,7 +112,7 @@ class BackupTask:
             if now < timing.due:
                 self._schedule.next_run = timing.due
                 seconds_left = (timing.due - now) / 1000
-                services.report("backup", f"next backup in {format_duration(seconds_left)}")
+                services.report("backup", f"next backup in {seconds_in_words(seconds_left)}")
                 await asyncio.sleep(min(seconds_left, MAX_SLEEP))
                 continue
 
@@ -165,7 +164,7 @@ class BackupTask:
             log.warning(
                 "backups are made every %s, and not by backup.every: the pause is 20 times as long as a copy "
                 "of the database takes",
-                format_duration(timing.pause / 1000),
+                seconds_in_words(timing.pause / 1000),
             )
 
     def _record_failure(self, directory: Path, began: int, failure: str) -> None:
