@@ -179,11 +179,11 @@ def test_time_left_follows_from_the_speed_so_far():
     progress.update(100, 1000)
     assert progress.describe(1005) == "0 of 100 are done."
     progress.update(75, 1100)
-    assert progress.describe(1100) == "25 of 100 are done, about 5 min left."
+    assert progress.describe(1100) == "25 of 100 are done, about 5 minutes left."
     progress.update(0, 1200)
     progress.update(10, 5000)
     progress.update(5, 5020)
-    assert progress.describe(5020) == "5 of 10 are done, about 20 s left."
+    assert progress.describe(5020) == "5 of 10 are done, about 20 seconds left."
 
 
 async def test_blob_that_moves_while_nodes_are_asked_is_read(cluster, put, read):

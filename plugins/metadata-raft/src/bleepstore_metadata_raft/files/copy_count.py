@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from bleepstore._time_units import seconds_in_words
+
 
 @dataclass(slots=True)
 class CopyCount:
@@ -60,5 +62,6 @@ class Progress:
         seconds = self.seconds_left(now)
         if seconds is None:
             return f"0 of {total} are done."
-        unit, size = ("h", 3600) if seconds >= 7200 else ("min", 60) if seconds >= 120 else ("s", 1)
-        return f"{self._done} of {total} are done, about {max(1, round(seconds / size))} {unit} left."
+        unit = 3600 if seconds >= 7200 else 60 if seconds >= 120 else 1
+        rounded = max(1, round(seconds / unit)) * unit
+        return f"{self._done} of {total} are done, about {seconds_in_words(rounded)} left."
