@@ -17,7 +17,9 @@ from bleepstore_console.manual.manual_pages import parse, plain_text
 MAX_RESULTS = 30
 MARK = "\x1f"
 """This character encloses each matching word in an excerpt. No page contains it."""
-STOP_WORDS = frozenset({"a", "an", "can", "do", "does", "how", "i", "is", "my", "the", "to", "what", "why"})
+STOP_WORDS = frozenset(
+    {"a", "an", "can", "do", "does", "how", "i", "is", "make", "my", "the", "to", "what", "why"}
+)
 """Words that are part of a question, but not of its answer."""
 
 CREATE = """
