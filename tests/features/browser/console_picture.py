@@ -20,7 +20,7 @@ from tests.support.server import ServerProcess
 
 MOST = 150_000
 """Bytes that the picture may have."""
-WIDTH, HEIGHT = 1240, 600
+WIDTH, HEIGHT = 1240, 624
 BUCKETS = ("backups", "datasets", "photos", "website")
 PHOTOS = ("bay", "dunes", "fjord", "forest", "glacier", "hills", "meadow", "night", "sunrise")
 SCENES = (
