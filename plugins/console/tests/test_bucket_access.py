@@ -128,7 +128,7 @@ def value(reply, title):
 
 
 def object_access(console, bucket):
-    return value(console.get(f"/buckets/{bucket}?prefix=open/&object=open/a.txt"), "Access")
+    return value(console.get(f"/buckets/{bucket}?prefix=open/&object=open/a.txt"), "Who can read")
 
 
 def press(console, bucket, **button):

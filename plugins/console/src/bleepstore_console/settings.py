@@ -149,6 +149,7 @@ async def show(
         section=section,
         may_delete=may_delete,
         snapshots=await deletion.count_snapshots(visitor) if is_deletion else 0,
+        may_have_locks=is_deletion and await deletion.may_have_locks(client, bucket),
         store=store,
         problem=problem,
         is_conflict=problem is not None and problem.code == CHANGED,

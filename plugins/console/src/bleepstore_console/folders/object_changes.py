@@ -15,6 +15,7 @@ from starlette.routing import Route
 from bleepstore_console.folders import folder
 from bleepstore_console.forms import KIB, FormLimits
 from bleepstore_console.notices import Undo
+from bleepstore_console.objects.expiring_destination import check_expiry
 from bleepstore_console.objects.files import file_name
 from bleepstore_console.objects.multipart_copy import Location, Source
 from bleepstore_console.objects.object_mover import Mover
@@ -88,9 +89,13 @@ async def _warn(visitor: Visitor, bucket: str, key: str, new: str) -> None:
         yield [(key, new)]
 
     warnings = await check_public_access(visitor.client, bucket, bucket, pages())
+    moves_file = False
     if visitor.server.is_bleepstore:
         files = await check_files(visitor.client, bucket, bucket, pages())
         warnings += [*files.expirations, *filter(None, [files.copying])]
+        moves_file = files.serves_folder
+    if not moves_file:
+        warnings += await check_expiry(visitor.client, bucket, bucket, pages())
     if warnings:
         raise _Unconfirmed(warnings, new)
 

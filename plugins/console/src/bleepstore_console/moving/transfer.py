@@ -25,6 +25,7 @@ from bleepstore_console.moving.entry_names import MAX_NUMBERS, name_of, numbered
 from bleepstore_console.moving.journal import Change
 from bleepstore_console.moving.operation import Operation
 from bleepstore_console.moving.plan import VERBS, Plan
+from bleepstore_console.objects.expiring_destination import check_expiry
 from bleepstore_console.objects.multipart_copy import Location, Source
 from bleepstore_console.objects.object_mover import Mover, NameTaken, SourceRemains, Written
 from bleepstore_console.objects.public_destination import check_public_access
@@ -177,6 +178,9 @@ class Transfer(Operation):
             self.folders = list(folders) if files.serves_folder else []
             self._moves_files = files.serves_folder
             self.file_warnings = [*files.expirations, *filter(None, [files.copying])]
+        if self.action != "copy" and not self._moves_files:
+            pages = self._checked_pages(mover)
+            self.file_warnings += await check_expiry(mover.client, self.bucket, self.target_bucket, pages)
 
     async def _checked_pages(self, mover: Mover) -> AsyncIterator[list[tuple[str, str]]]:
         async for page in self.plan.pages(mover.client):

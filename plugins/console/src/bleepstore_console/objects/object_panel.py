@@ -68,7 +68,7 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
     shown, tags, readers = await gather(
         preview(client, bucket, found, version, choices),
         read_tags(client, bucket, key, version),
-        who_can_read(client, bucket, key, version),
+        who_can_read(client, bucket, found, version),
     )
     if shown.is_markdown and not visitor.query.get("source"):
         shown = await with_html(visitor, bucket, key, shown)

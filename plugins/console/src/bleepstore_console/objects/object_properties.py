@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
 
 from bleepstore.client import Client, ClientError, Object
 
@@ -80,6 +82,15 @@ class Properties:
         text = self._headers.get(LOCK_END)
         end = datetime.fromisoformat(text) if text else None
         return end if end and end > datetime.now(UTC) else None
+
+    @property
+    def expires_at(self) -> datetime | None:
+        """The time from which a lifecycle rule deletes the object, if the server names one."""
+        date = re.search(r'expiry-date="([^"]+)"', self._headers.get("x-amz-expiration", ""))
+        try:
+            return parsedate_to_datetime(date[1]) if date else None
+        except ValueError:
+            return None
 
     @property
     def lock_mode(self) -> str:

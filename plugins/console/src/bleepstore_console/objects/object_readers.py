@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from urllib.parse import quote
 
-from bleepstore.client import Client, Request
+from bleepstore.client import Client, Object, Request
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.objects.object_properties import read_grants
 from bleepstore_console.sections.access_settings import ALL_ACCOUNTS, AccessSettings, AclGrant, read_settings
-from bleepstore_console.sections.bucket_access import CHANGE_PERMISSIONS, READ, public_extent
+from bleepstore_console.sections.bucket_access import CHANGE_PERMISSIONS, NAMED, READ, public_extent
 from bleepstore_console.sections.documents import EVERYONE
 from bleepstore_console.sections.policy_grants import Extent
 
@@ -23,9 +23,12 @@ PRIVATE = "Users with permission, and anyone with a share link."
 UNKNOWN = "Unknown: its ACL or the bucket's policy could not be read."
 
 
-async def who_can_read(client: Client, bucket: str, key: str, version: str | None) -> str:
-    """One or two sentences for the panel of the object."""
-    acl, settings = await gather(_read_acl(client, bucket, key, version), read_settings(client, bucket))
+async def who_can_read(client: Client, bucket: str, head: Object, version: str | None) -> str:
+    """A few sentences for the panel of the object."""
+    key = head.key
+    (owner, acl), settings = await gather(
+        _read_acl(client, bucket, key, version), read_settings(client, bucket)
+    )
     is_known = acl is not None and "policy" not in settings.unread
     grants = acl or []
 
@@ -43,7 +46,15 @@ async def who_can_read(client: Client, bucket: str, key: str, version: str | Non
         return f"It may be public through {source}, although an anonymous test request was refused."
     if not is_known:
         return f"{PUBLIC}." if await _is_public(client, bucket, key, version) else UNKNOWN
-    return _without_anonymous_readers(grants, settings)
+
+    sentences = [_without_anonymous_readers(grants, settings)]
+    if owner and settings.owner and owner != settings.owner:
+        sentences.append("Its owner, who is not the bucket's owner, also has access.")
+    if any(settings.policy.allows_named(action, bucket, key) for action in READ.actions):
+        sentences.append(NAMED)
+    if head.version and not settings.ignores_public_acls:
+        sentences.append("Other versions have their own ACLs, and can be public.")
+    return " ".join(sentences)
 
 
 def _without_anonymous_readers(grants: list[AclGrant], settings: AccessSettings) -> str:
@@ -70,12 +81,14 @@ def _grantees(grants: list[AclGrant], permission: str) -> set[str]:
     return {grant.grantee for grant in grants if grant.permission in (permission, "FULL_CONTROL")}
 
 
-async def _read_acl(client: Client, bucket: str, key: str, version: str | None) -> list[AclGrant] | None:
-    """The grants except those of the owner, or ``None`` if they could not be read."""
+async def _read_acl(
+    client: Client, bucket: str, key: str, version: str | None
+) -> tuple[str, list[AclGrant] | None]:
+    """The owner's id, and the grants to others, which are ``None`` if they could not be read."""
     with suppress_error(403, 404):
         owner, grants = await read_grants(client, bucket, key, version)
-        return [AclGrant(grantee, permission) for _, grantee, permission in grants if grantee != owner]
-    return None
+        return owner, [AclGrant(name, permission) for _, name, permission in grants if name != owner]
+    return "", None
 
 
 async def _is_public(client: Client, bucket: str, key: str, version: str | None) -> bool:

@@ -13,7 +13,7 @@ from bleepstore.client import Client
 from starlette.datastructures import FormData
 
 from bleepstore_console.policies.examples import objects_with_prefix
-from bleepstore_console.sections.destinations import bucket_names, destination, missing_destinations
+from bleepstore_console.sections.destinations import bucket_names, destination, destination_warnings
 from bleepstore_console.sections.documents import LOGGING, child, read_element, texts, write_element
 from bleepstore_console.sections.form_values import key_part, text
 from bleepstore_console.sections.present_value import PresentValue
@@ -53,7 +53,7 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     if not log.target:
         return PresentValue("off", "Off")
     notes = ["Lines arrive after some minutes, if the destination accepts them."]
-    warnings = await missing_destinations(client, [log.target])
+    warnings = await destination_warnings(client, [log.target])
     return PresentValue("on", f"Set to {log.target}/{log.prefix}", notes, warnings)
 
 

@@ -52,6 +52,8 @@ class AccessSettings:
     policy: PolicyGrants = field(default_factory=lambda: PolicyGrants({}))
     acl: list[AclGrant] = field(default_factory=list)
     """The grants that are in effect, except those of the owner."""
+    owner: str = ""
+    """The id of the bucket's owner. Empty if ACLs are disabled."""
     block: list[str] = field(default_factory=list)
     """The flags that are set."""
     is_block_supported: bool = False
@@ -63,6 +65,14 @@ class AccessSettings:
     @property
     def ignores_public_acls(self) -> bool:
         return self.are_acls_disabled or "IgnorePublicAcls" in self.block
+
+    @property
+    def block_effects(self) -> list[str]:
+        effects = dict(BLOCK_FLAGS)
+        if self.policy.public and not self.is_policy_blocked:
+            verb = "may stay" if "policy status" in self.unread else "stays"
+            effects["RestrictPublicBuckets"] = f"The current policy {verb} in effect."
+        return [effects[flag] for flag in self.block]
 
     @property
     def accepts_public_policy(self) -> bool:
@@ -86,7 +96,9 @@ async def read_settings(client: Client, bucket: str) -> AccessSettings:
 
     if not settings.are_acls_disabled:
         with _note_failure(unread, "ACL"):
-            settings.acl = _grants(await read_element(client, bucket, ACL))
+            acl = await read_element(client, bucket, ACL)
+            settings.owner = "".join(texts(acl, "Owner/ID"))
+            settings.acl = _grants(acl)
     if settings.ignores_public_acls:
         settings.acl = [grant for grant in settings.acl if grant.grantee not in (EVERYONE, ALL_ACCOUNTS)]
 

@@ -12,12 +12,20 @@ from typing import Literal, NamedTuple
 from bleepstore.client import Client
 
 from bleepstore_console.sections.access_settings import ALL_ACCOUNTS, AccessSettings, read_settings
-from bleepstore_console.sections.documents import EVERYONE
+from bleepstore_console.sections.documents import EVERYONE, LOGGING, REPLICATION, Document, read_element
 from bleepstore_console.sections.policy_grants import ALL_ACTIONS, BUCKET_ACTIONS, Extent
+from bleepstore_console.sections.present_value import or_unknown
 
 PERMITTED = "Users with permission"
 OBJECT_ACLS = "The ACLs of single objects were not checked."
 LINKS = "A share link (presigned URL) works for anyone who has it."
+NAMED = "The bucket's policy gives access to the accounts, users or services that it names."
+COPIES = (
+    ("replicas", REPLICATION, "Rule"),
+    ("access logs", LOGGING, "LoggingEnabled"),
+    ("inventory reports", Document("inventory"), "InventoryConfiguration"),
+)
+"""The data that a bucket can send elsewhere, each with the document and the element that set this up."""
 
 
 class Audience(NamedTuple):
@@ -90,7 +98,19 @@ class _PublicGrant(NamedTuple):
 async def read(client: Client, bucket: str) -> BucketAccess:
     """Find out who has access. A refused or failed read makes the answer unknown, and raises no error."""
     settings = await read_settings(client, bucket)
-    return BucketAccess(_readers(settings), _audience(settings, WRITING), settings)
+    readers = readers_of(settings)
+    if copies := await _copies(client, bucket):
+        readers.notes.append(f"{_listed(copies).capitalize()} follow the permissions of their destination.")
+    return BucketAccess(readers, _audience(settings, WRITING), settings)
+
+
+async def _copies(client: Client, bucket: str) -> list[str]:
+    copies = []
+    for words, document, element in COPIES:
+        root = await or_unknown(read_element(client, bucket, document))
+        if root is not None and root.find(element) is not None:
+            copies.append(words)
+    return copies
 
 
 def public_extent(settings: AccessSettings, actions: Set[str]) -> Extent:
@@ -100,7 +120,7 @@ def public_extent(settings: AccessSettings, actions: Set[str]) -> Extent:
     return max(settings.policy.public.get(action, Extent.NONE) for action in actions)
 
 
-def _readers(settings: AccessSettings) -> Audience:
+def readers_of(settings: AccessSettings) -> Audience:
     text, level, notes = _audience(settings, READING)
     is_all_public = public_extent(settings, READ.actions) is Extent.ALL
     if is_all_public or level == "unknown":
@@ -113,6 +133,8 @@ def _readers(settings: AccessSettings) -> Audience:
             notes.append(OBJECT_ACLS)
         else:
             notes.append("Anyone can read an object that has a public ACL.")
+    elif not settings.are_acls_disabled:
+        notes.append(f"{OBJECT_ACLS} They can still give other accounts access.")
     return Audience(text, level, [*notes, LINKS])
 
 
@@ -158,7 +180,7 @@ def _other_notes(settings: AccessSettings, abilities: tuple[Ability, ...]) -> It
         elif "RestrictPublicBuckets" in settings.block:
             yield "The public access block does not stop a policy for specific networks or callers."
     if not actions.isdisjoint(settings.policy.named):
-        yield "The policy gives access to the accounts, users or services that it names."
+        yield NAMED
     shared = [ability for ability in abilities if _grantees(settings, ability) - {EVERYONE, ALL_ACCOUNTS}]
     if shared:
         yield f"The bucket's ACL lets other accounts {_words(shared)}."

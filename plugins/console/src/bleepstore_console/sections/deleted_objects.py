@@ -88,7 +88,7 @@ async def _retention(
     warnings = [
         f"The lifecycle rule {rule.id} {rule.effect}"
         for rule in rules or ()
-        if rule.is_enabled and rule.version_days is not None and rule.version_days < (state.days or inf)
+        if rule.removes_versions_before(state.days or inf)
     ]
     is_limit_unknown = store.is_bleepstore and not state.may_set_days
     if rules is None or is_limit_unknown:
@@ -125,7 +125,11 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
         if days is None:
             raise invalid("Days: enter for how many days deleted objects are kept.")
         await keep(client, bucket, days)
-        return f"Set the time limit for deleted objects to {counted(days, 'day')}."
+        message = f"Set the time limit for deleted objects to {counted(days, 'day')}."
+        rules = await or_unknown(lifecycle_rules.read(client, bucket))
+        if rules is None or any(rule.removes_versions_before(days) for rule in rules):
+            message += " A lifecycle rule can remove them sooner."
+        return message
     if button == "off":
         reply = await client.admin("DELETE", "buckets", bucket, "keep-deleted")
         # Versioning stays enabled if it was enabled before the setting, or if a lock or replication needs it.

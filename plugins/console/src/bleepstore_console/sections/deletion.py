@@ -10,6 +10,7 @@ from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.permissions import permissions_reply
+from bleepstore_console.sections import object_lock
 from bleepstore_console.sections.form_values import invalid, text
 from bleepstore_console.visitor import Visitor
 
@@ -58,19 +59,23 @@ async def count_snapshots(visitor: Visitor) -> int:
     return 0
 
 
+async def may_have_locks(client: Client, bucket: str) -> bool:
+    """Whether object lock is on, or cannot be read."""
+    try:
+        return (await object_lock.read(client, bucket)).is_enabled
+    except ClientError as error:
+        return error.status != 501
+
+
 async def _delete_content(client: Client, bucket: str) -> int:
     deleted = 0
     begun = monotonic()
     while page := (await client.list_versions(bucket)).objects:
         failed = await client.delete_objects(bucket, [(found.key, found.version) for found in page])
         deleted += len(page) - len(failed)
+        done = "Deleted 1 object or version" if deleted == 1 else f"Deleted {deleted:,} objects and versions"
         if failed:
-            raise invalid(
-                f"{deleted:,} objects and versions were deleted, but {failed[0].key} could not be deleted: "
-                f"{failed[0].message}"
-            )
+            raise invalid(f"{done}, but {failed[0].key} could not be deleted: {failed[0].message}")
         if monotonic() - begun > DELETION_TIMEOUT:
-            raise invalid(
-                f"{deleted:,} objects and versions were deleted. More are left: delete again to continue."
-            )
+            raise invalid(f"{done}. More are left: delete again to continue.")
     return deleted

@@ -8,6 +8,8 @@ from bleepstore.client import Client, ClientError
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.sections.access_settings import read_settings
+from bleepstore_console.sections.bucket_access import readers_of
 from bleepstore_console.sections.form_values import invalid, text
 
 MAX_CHECKED = 20
@@ -23,8 +25,8 @@ async def bucket_names(client: Client) -> list[str] | None:
     return None
 
 
-async def missing_destinations(client: Client, names: Iterable[str]) -> list[str]:
-    """A warning for each of the first buckets that is known not to exist."""
+async def destination_warnings(client: Client, names: Iterable[str]) -> list[str]:
+    """A warning for each of the first buckets that is known to be missing or public."""
     warnings = []
     # The list of buckets cannot decide this, because it lacks those of other accounts.
     for name in sorted(set(names))[:MAX_CHECKED]:
@@ -33,6 +35,10 @@ async def missing_destinations(client: Client, names: Iterable[str]) -> list[str
         except ClientError as error:
             if error.code == "NoSuchBucket":
                 warnings.append(f"The destination {name} does not exist, so nothing arrives there.")
+                continue
+        readers = readers_of(await read_settings(client, name))
+        if readers.level == "public":
+            warnings.append(f"The destination {name} allows public access. Who can read: {readers.text}.")
     return warnings
 
 

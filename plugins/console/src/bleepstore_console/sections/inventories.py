@@ -13,7 +13,7 @@ from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.sections.destinations import bucket_names, destination, missing_destinations
+from bleepstore_console.sections.destinations import bucket_names, destination, destination_warnings
 from bleepstore_console.sections.documents import (
     child,
     is_true,
@@ -88,7 +88,7 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
         "on",
         f"{counted(len(enabled), 'report')} scheduled",
         entries=[f"{report.frequency}, to {report.target}/{report.target_prefix}" for report in enabled],
-        warnings=await missing_destinations(client, [report.target for report in enabled]),
+        warnings=await destination_warnings(client, [report.target for report in enabled]),
     )
 
 

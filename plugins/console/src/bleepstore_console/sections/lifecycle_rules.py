@@ -51,6 +51,9 @@ class ShownLifecycleRule(NamedTuple):
         selection = f"only objects {self.filter}" if self.filter else "whole bucket"
         return f"{', '.join(self.actions) or 'has actions that only the XML shows'}: {selection}"
 
+    def removes_versions_before(self, days: float) -> bool:
+        return self.is_enabled and self.version_days is not None and self.version_days < days
+
 
 class Removal(NamedTuple):
     """What one rule would do."""

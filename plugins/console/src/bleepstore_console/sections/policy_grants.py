@@ -57,6 +57,11 @@ class PolicyGrants(NamedTuple):
                 return False
         return is_allowed
 
+    def allows_named(self, action: str, bucket: str, key: str) -> bool:
+        """Whether a statement allows an action for one object to named accounts, users or services."""
+        allows = [each for each in self.statements if each.allows and not each.includes_anonymous]
+        return any(action in each.actions and each.resources.has(f"{ARN}{bucket}/{key}") for each in allows)
+
 
 class _Statement(NamedTuple):
     allows: bool

@@ -53,7 +53,7 @@ async def read(client: Client, bucket: str) -> Readers:
         policy=policy,
         has_public_reading=any(is_public_read(statement, bucket) for statement in _statements(policy)),
         has_public_acl=any(grant.grantee in (EVERYONE, ALL_ACCOUNTS) for grant in settings.acl),
-        block_effects=[BLOCK_FLAGS[flag] for flag in settings.block],
+        block_effects=settings.block_effects,
         is_block_known="public access block" not in settings.unread,
         is_block_complete=len(settings.block) == len(BLOCK_FLAGS),
     )

@@ -13,7 +13,7 @@ from starlette.datastructures import FormData
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.sections.deleted_objects import set_versioning
-from bleepstore_console.sections.destinations import bucket_names, destination, missing_destinations
+from bleepstore_console.sections.destinations import bucket_names, destination, destination_warnings
 from bleepstore_console.sections.documents import (
     ENCRYPTION,
     REPLICATION,
@@ -66,7 +66,7 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     targets = await or_unknown(_targets(client, bucket))
     if targets is not None and (local := {rule.target for rule in enabled} - set(targets)):
         notes.append(f"A copy on the same server ({', '.join(sorted(local))}) is lost with the server.")
-        warnings += await missing_destinations(client, local)
+        warnings += await destination_warnings(client, local)
     if not store.is_bleepstore:
         notes.append("This server might not copy existing or encrypted objects.")
     elif _skips_kms_objects(root):
