@@ -5,7 +5,7 @@ import pytest
 CHANGES = (
     'class="upload"',
     'data-action="delete"',
-    '"danger">Delete<',
+    '"1">Delete<',
     "Save metadata",
     "Save tags",
     "Rename or move",
