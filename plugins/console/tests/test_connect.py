@@ -26,11 +26,12 @@ def request_for(host):
 
 
 @pytest.mark.parametrize("path", PAGES)
-def test_page_without_public_url_has_the_endpoint_and_names_the_setting(console, server, path):
+def test_page_without_public_url_has_the_endpoint_and_a_note(console, server, path):
     page = console.get(path).text
     assert f">{server.url}</code>" in page
     assert f">{server.region}</code>" in page
-    assert "server.public_url" in page
+    assert "does not know the public address" in page
+    assert ("set server.public_url" in page) == (path == "/connect")
     assert FIRST.secret_key not in page
 
 
@@ -107,7 +108,7 @@ def test_new_key_and_links_have_the_note_of_the_endpoint(new_server, sign_in):
         console.post("/buckets/site/share", data={"key": "index.html"}),
         console.get("/buckets/site/settings/website"),
     ):
-        assert "does not know a public address" in page.text, page.url
+        assert "does not know the public address" in page.text, page.url
 
 
 def test_connect_without_known_folders_has_a_placeholder_for_the_bucket(new_server, sign_in):

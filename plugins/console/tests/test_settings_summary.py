@@ -101,7 +101,16 @@ def test_summary_for_user_with_one_folder_is_unknown(sign_in_with, bucket):
     user = sign_in_with({"ListBucket": bucket, "GetObject": f"{bucket}/raw/*"}, folders="raw/*")
     shown = rows(user, bucket)
     assert {value.split()[0] for value in shown.values()} == {"Unknown"}
-    assert shown["Quota"] == shown["Versioning"] == "Unknown You may not read this setting."
+    assert shown["Quota"] == shown["Versioning"] == "Unknown"
+    page = user.get(f"/buckets/{bucket}/settings").text
+    assert page.count("no permission to read") == 1
+    assert "Users and their permissions" not in page
+
+
+def test_save_quota_below_the_usage_says_so(console, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="a", Body=bytes(200))
+    assert "already used it up" in save(console, bucket, "quota", size="100")
+    assert "already used it up" not in save(console, bucket, "quota", size="100 MB")
 
 
 def test_summary_with_failing_reads_is_unknown(server, bucket):

@@ -76,3 +76,16 @@ def test_lines_of_a_limited_key_list_its_folder(console, filled, secret_key):
     page = console.post("/users/keys", data=form, follow_redirects=True).text
     assert f"aws s3 ls s3://{filled}/home/ben/</pre>" in page
     assert "a chosen secret" not in page
+
+
+def test_sidebar_of_settings_has_only_the_folder(sign_in_with, filled):
+    user = sign_in_with({"ListBucket": filled}, folders="home/anna/*")
+    assert in_sidebar(user.get(f"/buckets/{filled}/settings")) == [f"/buckets/{filled}?prefix=home/anna/"]
+
+
+@pytest.mark.parametrize("may_take", [False, True])
+def test_snapshots_for_user_with_one_folder_offer_only_allowed_changes(sign_in_with, filled, may_take):
+    more = {"bleepstore:CreateSnapshot": filled} if may_take else {}
+    user = sign_in_with({"ListBucket": filled, **more}, folders="home/anna/*")
+    page = user.get(f"/buckets/{filled}/snapshots").text
+    assert ("Take a snapshot" in page, "Fork the bucket" in page) == (may_take, False)

@@ -29,10 +29,10 @@ def test_one_click_replaces_the_right_of_a_user_or_group(console, s3, bucket, ty
     post(console, "/users/groups", name=name)
     panel = console.get("/users", params={"user": name}).text
     for page in (panel, post(console, "/users/groups/rights", group=name, **rights)):
-        assert f"No object has the prefix {bucket}/{typed}" in page
+        assert f"The folder {bucket}/{typed} has no objects yet" in page
         corrected = press(console, page, "Use this name")
         assert f'aria-label="Remove read-only in {bucket}/{existing}"' in corrected
-        assert "No object has" not in corrected
+        assert "has no objects yet" not in corrected
 
 
 @pytest.mark.full
@@ -43,7 +43,7 @@ def test_key_for_the_similar_folder_keeps_the_expiry(console, s3, bucket):
     limits = {"key_rights": "read-only", "key_bucket": f"{bucket}/{TYPED}", "expires": "2099-01-31T12:00"}
     assert "Unicode form" in post(console, "/users/keys", user=name, action="create", **limits)
     page = press(console, console.get("/users", params={"user": name}).text, "Create a key for this name")
-    assert (OF_MAC in page, "2099-01-31" in page, "No object has" in page) == (True, True, False)
+    assert (OF_MAC in page, "2099-01-31" in page, "has no objects yet" in page) == (True, True, False)
 
 
 def test_empty_folder_links_to_the_similar_one_only_for_those_who_may_list(console, sign_in_with, s3, bucket):

@@ -55,7 +55,11 @@ class ConsoleServer(ABC):
 
     @abstractmethod
     def endpoint_note(self, request: Request) -> str:
-        """Why :meth:`endpoint` may not work for every client, with the setting to change; or else empty."""
+        """Why :meth:`endpoint` may not work for every client; or else empty."""
+
+    @abstractmethod
+    def endpoint_remedy(self) -> str:
+        """The setting to change if there is an :meth:`endpoint_note`."""
 
     def address(self, request: Request) -> str:
         """The IP address of the visitor."""

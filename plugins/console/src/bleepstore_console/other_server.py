@@ -23,6 +23,8 @@ LIVE = "/_bleepstore/health/live"
 NOT_IN_MINIO = frozenset(("access_log", "cors", "websites"))
 """MinIO answers a GET of these settings as if the bucket had none, and refuses each PUT."""
 
+ONLY_LOCAL = "The console does not know the public address: this one works only on the console's machine."
+
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--endpoint", required=True, metavar="URL", help="URL of an S3 server")
@@ -90,8 +92,8 @@ class OtherServer(ConsoleServer):
 
     def endpoint_note(self, request: VisitorRequest) -> str:
         if is_local(self._transport.endpoint):
-            return (
-                "This address works only on the console's machine. The console does not know a public "
-                "address: if the server has one, pass it as --endpoint."
-            )
+            return ONLY_LOCAL
         return ""
+
+    def endpoint_remedy(self) -> str:
+        return "If the server has a public address, pass it as --endpoint."

@@ -20,18 +20,10 @@ HOST_HEADER = re.compile(r"(?P<host>[a-z0-9._-]+|\[[0-9a-f:.]+\])(:[0-9]+)?")
 """Any other header is ignored, because people paste the endpoint into shells and programs."""
 
 ONLY_LOCAL = "This address works only on the server's machine."
-LISTENS_LOCALLY = (
-    f"{ONLY_LOCAL} The console does not know a public address: "
-    "for other machines, set server.host or use a proxy, and set server.public_url."
-)
-GUESSED = (
-    "This address is a guess: the console does not know the public address. "
-    "Behind a proxy, a load balancer or a container's port mapping, set server.public_url."
-)
-GUESSED_LOCAL = (
-    "This address is a guess, and does not work on other machines. "
-    "The console does not know the public address: set server.public_url."
-)
+NOT_KNOWN = "The console does not know the public address"
+LISTENS_LOCALLY = f"{NOT_KNOWN}: this one works only on the server's machine."
+GUESSED = f"{NOT_KNOWN}: this one is a guess."
+GUESSED_LOCAL = f"{NOT_KNOWN}: this one is a guess, and does not work on other machines."
 
 
 class Endpoint(NamedTuple):
@@ -43,7 +35,7 @@ class Endpoint(NamedTuple):
 def own_endpoint(server: ServerSettings, request: Request) -> Endpoint:
     if server.public_url:
         url = server.public_url.rstrip("/")
-        note = f"{ONLY_LOCAL} It is set in server.public_url." if is_local(url) else ""
+        note = ONLY_LOCAL if is_local(url) else ""
         return Endpoint(url, note)
 
     # Only `bleepstore serve` sets server.url. It has the real port even if server.port is 0.

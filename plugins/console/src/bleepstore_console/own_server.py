@@ -72,6 +72,9 @@ class OwnServer(ConsoleServer):
     def endpoint_note(self, request: Request) -> str:
         return own_endpoint(self._settings.server, request).note
 
+    def endpoint_remedy(self) -> str:
+        return "Make the server reachable with server.host or a proxy, and set server.public_url."
+
     def default_keys(self) -> tuple[str, Secret] | None:
         auth = self._settings.auth
         if auth.access_key == DEFAULT_ACCESS_KEY and auth.secret_key.matches(DEFAULT_SECRET_KEY):

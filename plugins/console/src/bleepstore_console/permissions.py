@@ -49,15 +49,17 @@ UNCHECKED_EARLIER = {
 """Actions that an earlier release does not report, each with a similar one from which it is guessed."""
 
 
-async def allowed_actions(client: Client, bucket: str, prefix: str = "") -> frozenset[str]:
-    """The changes that the visitor may make in a bucket. If the server does not tell, all are offered.
+async def allowed_actions(
+    client: Client, bucket: str, prefix: str = "", *, default: frozenset[str] = ALL
+) -> frozenset[str]:
+    """The changes that the visitor may make in a bucket, or ``default`` if the server does not tell.
 
     ``prefix``: the folder for the permissions to change objects.
     """
     try:
         return await _ask(client, bucket, prefix)
     except ClientError:
-        return ALL
+        return default
 
 
 async def may_upload(client: Client, bucket: str, prefix: str) -> bool:

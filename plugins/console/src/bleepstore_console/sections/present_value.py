@@ -23,6 +23,8 @@ class PresentValue(NamedTuple):
     """Sentences that say why the setting does less than it seems to."""
     entries: Sequence[str] = ()
     """A line for each rule. Only the summary shows them, because a tab has its own list."""
+    is_refused: bool = False
+    """Whether the visitor may not read the setting. The summary says this once for all rows."""
 
 
 async def or_unknown(read: Awaitable[T]) -> T | None:

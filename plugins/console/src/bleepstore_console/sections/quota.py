@@ -74,4 +74,10 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
         "max_objects": number(form, "objects", "Maximum number of objects", minimum=0, maximum=LARGEST),
     }
     await client.admin("PUT", "buckets", bucket, "quota", content=quota)
-    return "Removed the quota." if set(quota.values()) == {None} else "Saved the quota."
+    if not _limits(quota):
+        return "Removed the quota."
+    message = f"Saved the quota of {_limits(quota)}."
+    usage = await or_unknown(read(client, bucket))
+    if usage is not None and _is_used_up(usage):
+        message += " The bucket has already used it up."
+    return message

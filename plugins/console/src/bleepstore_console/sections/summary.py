@@ -79,7 +79,7 @@ def _access_value(audience: bucket_access.Audience) -> PresentValue:
 
 def _unreadable(error: ClientError) -> PresentValue:
     if error.code in ("AccessDenied", "Forbidden"):
-        return PresentValue("unknown", "Unknown", ["You may not read this setting."])
+        return PresentValue("unknown", "Unknown", is_refused=True)
     if error.status == 501:
         return PresentValue("unavailable", "Not supported", ["This server does not have the setting."])
     if error.status in (404, 405):

@@ -9,6 +9,7 @@ from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.permissions import allowed_actions
 from bleepstore_console.rendering import address
+from bleepstore_console.shared_folders import own_folders
 from bleepstore_console.snapshot_calls import (
     BucketCopy,
     check_server,
@@ -35,7 +36,7 @@ async def show(visitor: Visitor, *, problem: ClientError | None = None, entered:
         refusal = error
     if visitor.wants_data():
         return progress_response(*snapshots)
-    allowed, origin = await gather(allowed_actions(visitor.client, visitor.bucket), origin_of(visitor))
+    allowed, origin = await gather(_permissions(visitor, refusal), origin_of(visitor))
     return await visitor.page(
         "snapshots/snapshots.html",
         problem.status if problem else 200,
@@ -47,6 +48,16 @@ async def show(visitor: Visitor, *, problem: ClientError | None = None, entered:
         origin=origin,
         permissions=allowed,
     )
+
+
+async def _permissions(visitor: Visitor, refusal: ClientError | None) -> frozenset[str]:
+    """A visitor who may not see the snapshots is offered only the changes that the server confirms."""
+    if refusal is None:
+        return await allowed_actions(visitor.client, visitor.bucket)
+    # The server answers only for a folder that the visitor may use.
+    own = await own_folders(visitor.client, visitor.bucket)
+    prefix = own.folders[0].prefix if own and own.folders else ""
+    return await allowed_actions(visitor.client, visitor.bucket, prefix, default=frozenset())
 
 
 async def take(visitor: Visitor) -> Response:

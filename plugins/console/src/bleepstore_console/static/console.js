@@ -7,6 +7,12 @@ const narrow = matchMedia("(max-width: 640px)");
 const fit = () => document.querySelector(".menu")?.toggleAttribute("open", !narrow.matches);
 fit();
 narrow.addEventListener("change", fit);
+addEventListener("keydown", (event) => {
+  const menu = document.querySelector(".menu[open]");
+  if (event.key !== "Escape" || !narrow.matches || !menu) return;
+  menu.open = false;
+  menu.querySelector("summary").focus();
+});
 
 // A long list of buckets scrolls to the open one.
 const openBucket = document.querySelector(".side .buckets [aria-current]");

@@ -63,7 +63,7 @@ def program_settings(
 def _notes(endpoint: str, own: OwnFolders) -> list[str]:
     notes = []
     if own.listable_path() is None:
-        notes.append("No folder was found that this key may list, so the last call only checks the key.")
+        notes.append("The examples for the AWS CLI and boto3 check the key without listing objects.")
     paths = (own.listable_path(), own.upload_path())
     if any(path and path.startswith("BUCKET/") for path in paths):
         notes.append("Replace BUCKET with the name of a bucket that this key may use.")
