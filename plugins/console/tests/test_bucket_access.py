@@ -14,7 +14,7 @@ from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
 PRIVATE = "Users with permission"
-BY_ACL = "Users with permission, and anyone if an object has a public ACL"
+BY_ACL = "Users with permission. Anyone can read those objects that have a public ACL."
 PARTLY = "Anyone, in a part of the bucket"
 CONDITIONAL = "Anyone, under certain conditions"
 TAKEOVER = "Anyone can change permissions"
@@ -170,7 +170,7 @@ def test_policy_tab_with_unreadable_acl_shows_unknown(sign_in_with, bucket, prep
     prepare(CASES["bucket ACL"])
     tab = sign_in_with({"GetBucketPolicy": bucket}).get(f"/buckets/{bucket}/settings/policy")
     assert value(tab, "Who can read") == value(tab, "Who can write") == "Unknown"
-    assert "has no block" not in tab.text
+    assert "does not block" not in tab.text
 
 
 def test_summary_with_default_credentials_names_them(console, bucket):

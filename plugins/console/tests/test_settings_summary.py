@@ -104,6 +104,7 @@ def test_summary_for_user_with_one_folder_is_unknown(sign_in_with, bucket):
     assert shown["Quota"] == shown["Versioning"] == "Unknown"
     page = user.get(f"/buckets/{bucket}/settings").text
     assert page.count("no permission to read") == 1
+    assert "could not be read" not in page
     assert "Users and their permissions" not in page
 
 

@@ -38,3 +38,19 @@ def test_screen_has_no_faults(browser, new_server, name):
         new_server.s3.create_bucket(Bucket="lake")
     open_screen(browser, new_server.console, PEOPLE[screen.person], screen)
     assert faults_of_screen(browser, name) == []
+
+
+def test_connect_copy_buttons_have_distinct_names(browser, new_server):
+    open_screen(browser, new_server.console, FIRST, SCREENS["connect"])
+    names = browser.run("return [...document.querySelectorAll('main button')].map((one) => one.ariaLabel)")
+    assert len(set(names)) == len(names) > 5
+
+
+def test_escape_on_narrow_screen_closes_the_menu(browser, new_server):
+    open_screen(browser, new_server.console, FIRST, SCREENS["connect"])
+    browser.look(width=390)
+    browser.wait("return !document.querySelector('.menu').open")
+    browser.run("document.querySelector('.menu summary').click()")
+    browser.press("Escape")
+    assert browser.run("return document.activeElement.matches('.menu:not([open]) > summary')")
+    browser.look()

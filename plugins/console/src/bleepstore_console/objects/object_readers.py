@@ -21,6 +21,7 @@ from bleepstore_console.sections.policy_grants import Extent
 PUBLIC = "Anyone who has its address can read it"
 PRIVATE = "Users with permission, and anyone with a share link."
 UNKNOWN = "Unknown: its ACL or the bucket's policy could not be read."
+REFUSED = "Unknown: you need permission to read its ACL and the bucket's policy."
 
 
 async def who_can_read(client: Client, bucket: str, head: Object, version: str | None) -> str:
@@ -45,7 +46,9 @@ async def who_can_read(client: Client, bucket: str, head: Object, version: str |
             return f"{PUBLIC}: {source} {'allow' if len(sources) > 1 else 'allows'} that."
         return f"It may be public through {source}, although an anonymous test request was refused."
     if not is_known:
-        return f"{PUBLIC}." if await _is_public(client, bucket, key, version) else UNKNOWN
+        if await _is_public(client, bucket, key, version):
+            return f"{PUBLIC}."
+        return UNKNOWN if settings.has_failed_read else REFUSED
 
     sentences = [_without_anonymous_readers(grants, settings)]
     if owner and settings.owner and owner != settings.owner:

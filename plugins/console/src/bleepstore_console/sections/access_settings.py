@@ -61,6 +61,8 @@ class AccessSettings:
     is_policy_blocked: bool = False
     """Whether the policy is public, and the block takes its effect away."""
     unread: list[str] = field(default_factory=list)
+    has_failed_read: bool = False
+    """Whether a setting is unread for another reason than a missing permission."""
 
     @property
     def ignores_public_acls(self) -> bool:
@@ -83,19 +85,18 @@ class AccessSettings:
 async def read_settings(client: Client, bucket: str) -> AccessSettings:
     """Read all four settings. Raises ClientError only if the session has ended."""
     settings = AccessSettings()
-    unread = settings.unread
-    with _note_failure(unread, "policy"):
+    with _note_failure(settings, "policy"):
         settings.policy = read_grants(await read_text(client, bucket, POLICY), bucket)
-    with _note_failure(unread, "public access block"), suppress_error(501):
+    with _note_failure(settings, "public access block"), suppress_error(501):
         block = await read_element(client, bucket, PUBLIC_ACCESS_BLOCK)
         settings.block = [flag for flag in BLOCK_FLAGS if is_true(block, flag)]
         settings.is_block_supported = True
-    with _note_failure(unread, "object ownership"), suppress_error(501, "OwnershipControlsNotFoundError"):
+    with _note_failure(settings, "object ownership"), suppress_error(501, "OwnershipControlsNotFoundError"):
         ownership = await read_element(client, bucket, OWNERSHIP)
         settings.are_acls_disabled = texts(ownership, "Rule/ObjectOwnership") == ["BucketOwnerEnforced"]
 
     if not settings.are_acls_disabled:
-        with _note_failure(unread, "ACL"):
+        with _note_failure(settings, "ACL"):
             acl = await read_element(client, bucket, ACL)
             settings.owner = "".join(texts(acl, "Owner/ID"))
             settings.acl = _grants(acl)
@@ -106,20 +107,23 @@ async def read_settings(client: Client, bucket: str) -> AccessSettings:
         settings.is_policy_blocked = max(settings.policy.public.values()) > Extent.CONDITIONAL
         if not settings.is_policy_blocked:
             # A policy for the anonymous clients of one network is not "public", and the block lets it pass.
-            with _note_failure(unread, "policy status"):
+            with _note_failure(settings, "policy status"):
                 status = await read_element(client, bucket, POLICY_STATUS)
                 settings.is_policy_blocked = is_true(status, "IsPublic")
     return settings
 
 
 @contextmanager
-def _note_failure(unread: list[str], name: str) -> Iterator[None]:
+def _note_failure(settings: AccessSettings, name: str) -> Iterator[None]:
     try:
         yield
     except (ClientError, ValueError) as error:
         if isinstance(error, ClientError) and error.code in SIGNED_OUT:
             raise
-        unread.append(name)
+        settings.unread.append(name)
+        is_refused = isinstance(error, ClientError) and error.status == 403
+        if not is_refused:
+            settings.has_failed_read = True
 
 
 def _grants(acl: Element | None) -> list[AclGrant]:

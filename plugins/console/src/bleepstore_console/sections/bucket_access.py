@@ -128,7 +128,7 @@ def readers_of(settings: AccessSettings) -> Audience:
 
     if not settings.ignores_public_acls:
         if level == "private":
-            text = f"{PERMITTED}, and anyone if an object has a public ACL"
+            text = f"{PERMITTED}. Anyone can read those objects that have a public ACL."
             level = "unknown"
             notes.append(OBJECT_ACLS)
         else:
@@ -184,7 +184,9 @@ def _other_notes(settings: AccessSettings, abilities: tuple[Ability, ...]) -> It
     shared = [ability for ability in abilities if _grantees(settings, ability) - {EVERYONE, ALL_ACCOUNTS}]
     if shared:
         yield f"The bucket's ACL lets other accounts {_words(shared)}."
-    if settings.unread:
+    if settings.unread and not settings.has_failed_read:
+        yield f"You may not read the bucket's {_listed(settings.unread)}."
+    elif settings.unread:
         yield f"The bucket's {_listed(settings.unread)} could not be read."
 
 
