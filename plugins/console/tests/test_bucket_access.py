@@ -14,7 +14,7 @@ from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
 PRIVATE = "Users with permission"
-BY_ACL = "Users with permission. Anyone can read those objects that have a public ACL."
+BY_ACL = "Users with permission; an object with a public ACL is open to anyone"
 PARTLY = "Anyone, in a part of the bucket"
 CONDITIONAL = "Anyone, under certain conditions"
 TAKEOVER = "Anyone can change permissions"

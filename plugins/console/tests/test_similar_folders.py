@@ -67,4 +67,4 @@ def test_note_for_a_name_with_accents_mentions_empty_folders(console, bucket, pr
     name = f"zoe-{uuid.uuid4().hex[:8]}"
     created = post(console, "/users", name=name, rights="read-only", bucket=f"{bucket}/{prefix}")
     for page in (created, console.get("/users", params={"user": name}).text):
-        assert ("An empty folder" in page) == (prefix == TYPED)
+        assert ("two encodings" in page) == (prefix == TYPED)

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.system
 
 SITE = "www.site.example"
 SETTINGS = f"/buckets/{SITE}/settings"
-SAVE_QUOTA = "const size = document.querySelector('#quota-size'); size.value = 10; size.form.submit()"
+SAVE_QUOTA = "const size = document.querySelector('#quota-size'); size.value = 1e9; size.form.submit()"
 SCREENS = {
     "replication rules": Screen(f"{SETTINGS}/replication", "details[open] #rule-form", "unfold()"),
     "inventory": Screen(f"{SETTINGS}/inventory?id=daily", "#rule-form h3"),
@@ -24,7 +24,7 @@ SCREENS = {
     "summary of a new bucket": Screen("/buckets/plain/settings", ".bucket-summary"),
     "versioning": Screen(f"{SETTINGS}#deleted", "#keep-days"),
     "versioning off": Screen("/buckets/plain/settings/versioning", "#keep-days"),
-    "quota in use": Screen(f"{SETTINGS}/quota", "meter", SAVE_QUOTA),
+    "quota in use": Screen("/buckets/archive/settings/quota", "meter", SAVE_QUOTA),
     "old address of the policy": Screen(f"{SETTINGS}#readers", "section#readers"),
 }
 

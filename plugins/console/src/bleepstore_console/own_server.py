@@ -73,7 +73,7 @@ class OwnServer(ConsoleServer):
         return own_endpoint(self._settings.server, request).note
 
     def endpoint_remedy(self) -> str:
-        return "Make the server reachable with server.host or a proxy, and set server.public_url."
+        return "For other machines, set server.public_url. They reach the server by server.host or a proxy."
 
     def default_keys(self) -> tuple[str, Secret] | None:
         auth = self._settings.auth

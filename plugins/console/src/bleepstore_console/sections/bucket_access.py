@@ -128,7 +128,7 @@ def readers_of(settings: AccessSettings) -> Audience:
 
     if not settings.ignores_public_acls:
         if level == "private":
-            text = f"{PERMITTED}. Anyone can read those objects that have a public ACL."
+            text = f"{PERMITTED}; an object with a public ACL is open to anyone"
             level = "unknown"
             notes.append(OBJECT_ACLS)
         else:
