@@ -26,10 +26,10 @@ NEED_VERSIONS = {"versioning", "replication", "object-lock"}
 
 
 @contextmanager
-def console_of(endpoint: str) -> Iterator[httpx.Client]:
+def console_of(endpoint: str, *options: str) -> Iterator[httpx.Client]:
     """A browser without scripts at the console of a server."""
     command = [sys.executable, "-m", "bleepstore", "console", "--endpoint", endpoint, "--port", "0"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen([*command, *options], stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
             url = re.search(r"(http://127\.0\.0\.1:\d+)\n", process.stdout.readline())[1]
@@ -64,6 +64,31 @@ def test_console_shows_another_server(server, s3, bucket):
         page = client.get("/connect").text
         assert f"AWS_ENDPOINT_URL={server.url}" in page
         assert "pass it as --endpoint" in page
+
+
+@pytest.mark.parametrize("region", ["us-east-1", "eu-north-1"])
+def test_wrong_region_names_the_option(tmp_path, region):
+    server = ServerProcess(tmp_path, region="eu-west-2")
+    try:
+        with console_of(server.start().url, "--region", region) as client:
+            keys = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
+            page = client.post("/sign-in", data=keys, follow_redirects=True).text
+    finally:
+        server.kill()
+    assert "<main" in page
+    assert "--region eu-west-2" in page
+
+
+def test_stopped_server_gives_a_whole_page(tmp_path):
+    server = ServerProcess(tmp_path)
+    try:
+        with console_of(server.start().url) as client:
+            sign_in_with_bucket(client)
+            server.stop()
+            reply = client.get("/buckets/photos")
+            assert (reply.status_code, "Sign out" in reply.text) == (502, True)
+    finally:
+        server.kill()
 
 
 def test_console_without_a_server_is_an_error():

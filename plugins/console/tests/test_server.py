@@ -86,5 +86,5 @@ def test_target_of_the_backups_and_its_failure_are_shown(sign_in, tmp_path):
         shown = facts(console.get("/server").text)
         assert "Last backup:" in console.get("/overview").text
     assert shown["Backup target"] == f"{store.url}, every second"
-    assert "number" in shown["Newest backup there"]
+    assert "number" in shown["Newest backup sent"]
     assert {"Failed backup", "Backups checked"} <= shown.keys()

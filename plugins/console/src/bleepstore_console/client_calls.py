@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 
@@ -9,6 +10,7 @@ from bleepstore.client import Client, ClientError
 
 SIGNED_OUT = ("InvalidAccessKeyId", "InvalidClientTokenId", "SignatureDoesNotMatch")
 """Errors of S3 and IAM after which the keys of a session are worth nothing."""
+WRONG_REGION = re.compile(r"region .*is wrong; expecting '(?P<expected>[\w-]+)'")
 
 
 @contextmanager
@@ -19,6 +21,15 @@ def suppress_error(*expected: int | str) -> Iterator[None]:
     except ClientError as error:
         if error.code in SIGNED_OUT or (error.status not in expected and error.code not in expected):
             raise
+
+
+def with_region_advice(error: ClientError) -> ClientError:
+    """Name the option that corrects a wrong region. Only ``bleepstore console`` can have a wrong one."""
+    region = WRONG_REGION.search(error.message)
+    if error.status != 400 or region is None:
+        return error
+    message = f"The server expects another region. Restart the console with --region {region['expected']}."
+    return ClientError(error.status, error.code, message)
 
 
 async def pages_of_keys(client: Client, bucket: str, prefix: str) -> AsyncIterator[list[str]]:

@@ -32,6 +32,8 @@ class Banner(NamedTuple):
 
     def is_open(self, path: str) -> bool:
         """Whether the list is unfolded on a page. Warnings take only one line, except on the overview."""
+        if self.critical and path == "/overview":
+            return True
         return self.total <= MAX_OPEN and (self.critical > 0 or path == "/overview")
 
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from bleepstore.client import Bucket, Client, ClientError
 from bleepstore.client.jobs import JobCalls
 
-from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.client_calls import SIGNED_OUT, suppress_error, with_region_advice
 from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
 
 MAX_SHOWN = 200
@@ -121,12 +121,23 @@ async def _is_allowed(call: Awaitable[object]) -> bool:
     return False
 
 
-async def frame(client: Client, part: str, links: Sequence[SidebarLink]) -> dict[str, Any]:
-    """The values for the templates. Only buckets with ``part`` in their names are shown."""
+async def frame(server: ConsoleServer, client: Client, notes: dict[str, object], part: str) -> dict[str, Any]:
+    """The values for the templates. Only buckets with ``part`` in their names are shown.
+
+    Raises ClientError only if the session has ended, because people need the pages most during an outage.
+    """
+    links: Sequence[SidebarLink] = (OVERVIEW,) if notes.get(MAY_ADMINISTER) else ()
     found = list[Bucket]()
     listed = False
-    with suppress_error(403):
-        found, listed = await client.list_buckets(), True
+    fault = None
+    try:
+        links = await places(server, client, notes)
+        with suppress_error(403):
+            found, listed = await client.list_buckets(), True
+    except ClientError as error:
+        if error.code in SIGNED_OUT:
+            raise
+        fault = with_region_advice(error)
     matching = [bucket for bucket in found if part.lower() in bucket.name.lower()]
     return {
         "all_buckets": found,
@@ -136,4 +147,5 @@ async def frame(client: Client, part: str, links: Sequence[SidebarLink]) -> dict
         "bucket_part": part,
         "bucket": None,
         "places": links,
+        "sidebar_fault": fault,
     }

@@ -16,7 +16,7 @@ from starlette.routing import Route
 from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.allowance import Memory
-from bleepstore_console.client_calls import SIGNED_OUT
+from bleepstore_console.client_calls import SIGNED_OUT, with_region_advice
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.forms import KIB, SMALL_FORM, FormLimits, read_form
@@ -25,7 +25,7 @@ from bleepstore_console.notices import MAX_TEXT, NOTICE, Notice, Undo
 from bleepstore_console.problem_banner import Banner, banner
 from bleepstore_console.rendering import page_response
 from bleepstore_console.shared_folders import Shared, shared_with
-from bleepstore_console.sidebar import MAY_ADMINISTER, frame, places
+from bleepstore_console.sidebar import MAY_ADMINISTER, frame
 from bleepstore_console.signing_in.browser_secret import browser_secret
 from bleepstore_console.signing_in.session_cookie import tokens
 from bleepstore_console.signing_in.sessions import Session
@@ -72,10 +72,9 @@ class Visitor:
 
     async def page(self, template: str, status: int = 200, **values: Any) -> Response:
         """A page with the frame that all have."""
-        links = await places(self.server, self.client, self.session.notes)
-        values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
-        values |= await self._shared_folders(values)
         notes = self.session.notes
+        values = {**await frame(self.server, self.client, notes, self.query.get("bucket", "")), **values}
+        values |= await self._shared_folders(values)
         values["banner"] = await banner(self.client, notes) if notes.get(MAY_ADMINISTER) else Banner()
         values["last_notice"] = notes.pop(NOTICE, None)
         return await page_response(template, status, visitor=self, server=self.server, **values)
@@ -86,7 +85,7 @@ class Visitor:
         parents = values.get("parents")
         prefix = parents[-1][1] if parents else self.query.get("prefix", "")
         shared = Shared()
-        if self.server.is_bleepstore:
+        if self.server.is_bleepstore and not values["sidebar_fault"]:
             is_listed = any(one.name == bucket for one in values["all_buckets"])
             shared = await shared_with(self.client, self.session.notes, bucket, prefix, is_listed=is_listed)
         return {"shared": shared, "open_bucket": bucket, "open_prefix": prefix}
@@ -206,6 +205,7 @@ def _page_address(request: Request) -> str:
 
 async def error_page(visitor: Visitor, error: ClientError) -> Response:
     """The server's answer as a sentence. If the visitor's key no longer works, the session ends."""
+    error = with_region_advice(error)
     codes = {error.code}
     if error.code not in SIGNED_OUT and not visitor.wants_data():
         try:

@@ -9,6 +9,7 @@ from bleepstore.client.pages import in_turns
 from bleepstore.terminal import format_time, printable
 from starlette.responses import JSONResponse, Response
 
+from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.rendering import render
 from bleepstore_console.visitor import Visitor, screen
 
@@ -94,9 +95,18 @@ async def show(visitor: Visitor) -> Response:
         "server/activity.html",
         **page,
         filters=filters(visitor),
+        scope=await _scope(visitor),
         opened=opened,
         is_gone=opened is not None and all(request["id"] != opened for request in page["requests"]),
     )
+
+
+async def _scope(visitor: Visitor) -> str:
+    """The sentence that says whose requests these are. A single server needs none."""
+    with suppress_error(403, 503):
+        node = await visitor.client.admin("GET", "server")
+        return f"This page shows only the requests to the node {node['node']}." if node["nodes"] else ""
+    return "In a cluster, this page shows only the requests to one node."
 
 
 async def follow(visitor: Visitor) -> Response:

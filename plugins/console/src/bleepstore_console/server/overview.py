@@ -14,11 +14,11 @@ from starlette.responses import Response
 
 from bleepstore_console.buckets import bucket_for_first_upload, may_create, usage
 from bleepstore_console.client_calls import SIGNED_OUT
-from bleepstore_console.sections import deleted_objects, replication_rules
+from bleepstore_console.sections import deleted_objects
 from bleepstore_console.server.charts import History
-from bleepstore_console.server.protection import last_status, protection_of
+from bleepstore_console.server.protection import backup_target, last_status, protection_of
 from bleepstore_console.server.risks import all_risks
-from bleepstore_console.server.server_page import IN_SERVICE, disks, faults, node_states
+from bleepstore_console.server.server_page import IN_SERVICE, disks, faults, node_states, replication_warnings
 from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
@@ -45,9 +45,11 @@ async def show(visitor: Visitor) -> Response:
     buckets = _by_size(used)
     status = await last_status(visitor.client, node)
     risks = await all_risks(visitor, status, node)
-    lagging_rules = await replication_rules.with_warnings(visitor.client)
+    lagging_rules = await replication_warnings(visitor, status)
     has_open_risk = any(not risk.is_reminder for risk in risks)
-    needs_attention = bool(has_open_risk or lagging_rules or faults(node) or status.get("trial"))
+    nodes_in_service = list(node_states(node, status).values()).count(IN_SERVICE)
+    has_outage = faults(node) or nodes_in_service < len(node["nodes"])
+    needs_attention = bool(has_open_risk or lagging_rules or has_outage or status.get("trial"))
     return await visitor.page(
         "server/overview.html",
         node=node,
@@ -55,9 +57,10 @@ async def show(visitor: Visitor) -> Response:
         lagging_rules=lagging_rules,
         risks=risks,
         verdict=_verdict(status, needs_attention=needs_attention),
-        nodes_in_service=list(node_states(node, status).values()).count(IN_SERVICE),
+        nodes_in_service=nodes_in_service,
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         protection=protection_of(status, node),
+        target=backup_target(status),
         not_served=status.get("not_served"),
         knows_usage=bool(buckets) or await _may_list_usage(visitor),
         bucket_sizes=buckets,

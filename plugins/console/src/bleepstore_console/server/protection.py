@@ -110,7 +110,7 @@ def _backup(backup: Json | None, target_url: str | None) -> Backup | None:
     if backup is None:
         return None
     place = backup["place"]
-    remarks = [DISKS[backup["same_disk"]] if place else "place unknown"]
+    remarks = [_location(backup)]
     if backup["metadata_only"]:
         remarks.append("metadata only")
     if backup["ended"]:
@@ -122,6 +122,15 @@ def _backup(backup: Json | None, target_url: str | None) -> Backup | None:
         node=backup["node"],
         is_scheduled=place is not None and place == target_url,
     )
+
+
+def _location(backup: Json) -> str:
+    place = backup["place"]
+    if not place:
+        return "place unknown"
+    if "://" in place and not place.startswith("file://"):
+        return "at a storage service, disk unknown"  # the server assumes that it is another disk
+    return DISKS[backup["same_disk"]]
 
 
 def _copies(status: Json) -> str:

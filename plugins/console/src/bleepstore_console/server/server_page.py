@@ -48,12 +48,22 @@ async def show(visitor: Visitor) -> Response:
         node_states=node_states(node, status),
         disks_by_node=disks_by_node(node, statuses),
         faults=faults(node),
-        lagging_rules=await replication_rules.with_warnings(visitor.client),
+        lagging_rules=await replication_warnings(visitor, status),
         risks=await all_risks(visitor, status, node),
         protection=protection_of(status, node),
         target=backup_target(status),
         may_list_tasks=await may_open(TASKS, visitor.client, visitor.session.notes),
     )
+
+
+async def replication_warnings(
+    visitor: Visitor, status: Mapping[str, Any]
+) -> Sequence[replication_rules.ShownReplicationRule]:
+    """The rules that fail or lag. While replication does not run, their recorded state is outdated."""
+    server = visitor.server
+    if server.is_test_restore or status.get("trial") or "replication" in server.disabled_features:
+        return ()
+    return await replication_rules.with_warnings(visitor.client)
 
 
 def node_states(node: Mapping[str, Any], status: Mapping[str, Any]) -> Mapping[str, str]:

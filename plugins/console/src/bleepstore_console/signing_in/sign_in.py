@@ -12,6 +12,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
+from bleepstore_console.client_calls import WRONG_REGION, with_region_advice
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.forms import KIB, FormLimits, read_form
 from bleepstore_console.rendering import render
@@ -96,13 +97,26 @@ async def _try_keys(
         client = server.client(request, access_key, secret_key)
         await client.document("GET", "/", {"max-buckets": "1"} if server.is_bleepstore else None)
     except ClientError as error:
+        if error.status == 503 and server.is_bleepstore:
+            return await _try_status(client, error)
         return error
+    return None
+
+
+async def _try_status(client: Client, outage: ClientError) -> ClientError | None:
+    """A node without a majority lists no buckets, but administrators must be able to see its problems."""
+    try:
+        await client.admin("GET", "status", cached="true")
+    except ClientError as error:
+        return error if error.code in WRONG_KEYS else outage
     return None
 
 
 def _why_unknown(access_key: str, error: ClientError) -> str:
     if error.message.startswith("The access key has expired"):  # the S3 API reports this to every client
         return "This access key has expired. An administrator of this server can create a new one."
+    if WRONG_REGION.search(error.message):
+        return with_region_advice(error).message
     if TEMPORARY_KEY.fullmatch(access_key):
         return (
             "This is a temporary access key, which works only with its session token. "

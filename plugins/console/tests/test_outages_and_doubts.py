@@ -1,0 +1,132 @@
+"""The pages of a server that fails, or whose records promise more than the console can confirm."""
+
+import shutil
+
+import pytest
+from bleepstore.problems import Problem, Problems
+from bleepstore_console.server import risks
+
+from tests.faults.backups.saved_store import SavedStore
+from tests.faults.backups.scheduled import CREDENTIALS, backing_up, use_service
+from tests.support.accounts import FIRST, SECOND
+from tests.support.replication import put_rules, rule, versioned_bucket
+from tests.support.server import ServerProcess
+from tests.support.status_client import call, status
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.full
+
+CUT_OFF = """
+from bleepstore.metadata import MetadataEngine
+
+MetadataEngine.is_cut_off = True
+"""
+TWO_NODES = """
+from bleepstore_admin.calls import server_calls, status_calls
+
+async def get_server(call, real=server_calls.get_server):
+    nodes = [{"name": "a", "in_service": True}, {"name": "b", "in_service": False}]
+    return {**await real(call), "node": "a", "nodes": nodes}
+
+def status_document(*arguments, real=status_calls.status_document):
+    return {**real(*arguments), "protected": True}
+
+status_calls.status_document = status_document
+object.__setattr__(server_calls.CALLS[0], "handler", get_server)
+"""
+"""A real node is out of service without a problem only for a few seconds."""
+
+
+@pytest.fixture
+def store(tmp_path):
+    store = ServerProcess(tmp_path / "store")
+    yield store
+    store.kill()
+
+
+def test_backups_deleted_at_the_target_are_not_confirmed(sign_in, tmp_path):
+    saved = SavedStore(tmp_path)
+    with backing_up(saved, "1h") as server:
+        wait_for(lambda: status(server)["protection"]["target"]["checked"])
+        console = sign_in(of=server)
+        shutil.rmtree(saved.target)
+        wait_for(lambda: call(server, "GET", "backups")["listing"]["failure"])
+        page = console.get("/backups").text
+        assert 'role="alert">The backups may be gone' in page
+        assert "no faults found" not in page
+        assert "From the server's record. The target was last checked" in console.get("/overview").text
+
+
+def test_backup_to_service_on_this_machine_is_a_risk(store, sign_in, tmp_path):
+    store.start().s3.create_bucket(Bucket="offsite")
+    (tmp_path / "saved").mkdir()
+    saved = SavedStore(tmp_path / "saved")
+    use_service(saved, store.url)
+    with backing_up(saved, "1h", environ=CREDENTIALS) as server:
+        wait_for(lambda: status(server)["protection"]["backup"])
+        console = sign_in(of=server)
+        for path in ("/overview", "/server", "/backups"):
+            page = console.get(path).text
+            assert "on another disk" not in page
+            assert "may be on the same disk" in page
+        wait_for(lambda: "This list was read" in console.get("/backups").text)
+
+
+def test_node_without_majority_shows_its_problems(store, sign_in):
+    store.prelude = CUT_OFF
+    store.start()
+    for subject in "abcd":
+        problem = Problem(kind="cut", subject=subject, severity="critical", text="Cut.", remedy="Mend it.")
+        Problems(store.data).record(problem)
+    status(store)
+    console = sign_in(of=store)
+    page = console.get("/overview").text
+    assert "Mend it." in page
+    assert "<details open>" in page
+    assert "has lost contact" in console.get("/").text
+    wrong_keys = {"access_key": "unknown", "secret_key": FIRST.secret_key}
+    assert console.post("/sign-in", data=wrong_keys).is_error
+
+
+def test_node_out_of_service_needs_attention_and_activity_names_its_node(store, sign_in):
+    store.accounts = [SECOND]  # FIRST has the default keys, which need attention
+    store.prelude = TWO_NODES
+    console = sign_in(SECOND, store.start())
+    assert "Needs attention" in console.get("/overview").text
+    assert "requests to the node a." in console.get("/activity").text
+
+
+@pytest.mark.parametrize(
+    ("own", "peers", "expected"),
+    [
+        ("127.0.0.1:1", ["127.0.0.2:1"], True),
+        ("[::1]:1", [], True),
+        ("one:1", ["one:4", "one:7"], True),
+        (":1", ["one:1", "one:4", "one:7"], True),
+        ("one:1", ["one:1", "one:4"], False),
+        ("0.0.0.0:1", ["two:1", "two:4"], False),
+        ("one:1", ["two:1", "three:1"], False),
+    ],
+)
+def test_three_nodes_share_a_host_only_if_the_addresses_show_it(own, peers, expected):
+    settings = {"cluster.bind_addr": {"value": own}, "cluster.peers": {"value": peers}}
+    assert risks.nodes_share_host(3, settings) == expected
+
+
+@pytest.mark.parametrize("reason", ["test restore", "disabled"])
+def test_replication_that_does_not_run_has_no_refusing_target(store, sign_in, reason):
+    s3 = store.start().s3
+    target = versioned_bucket(s3)
+    put_rules(s3, versioned_bucket(s3, "source"), rule(target))
+    s3.delete_bucket(Bucket=target)
+    s3.put_object(Bucket="source", Key="key")
+    console = sign_in(of=store)
+    wait_for(lambda: "refuses the copies" in console.get("/overview").text)
+    store.stop()
+    if reason == "disabled":
+        store.settings = {"plugins": {"disabled": ["replication"]}}
+    else:
+        (store.data / "metadata.db.trial").touch()
+    console = sign_in(of=store.start())
+    for path in ("/overview", "/server"):
+        assert "Replication needs attention" not in console.get(path).text
