@@ -70,6 +70,11 @@ class OwnServer(ConsoleServer):
         return own_endpoint(self._settings.server, request).url
 
     def endpoint_note(self, request: Request) -> str:
+        if self.is_test_restore and self._settings.server.public_url:
+            return (
+                "This store is a test restore, but the address is from server.public_url and may lead to the "
+                "original store. Check it before you write."
+            )
         return own_endpoint(self._settings.server, request).note
 
     def endpoint_remedy(self) -> str:
