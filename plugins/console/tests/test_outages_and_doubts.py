@@ -11,16 +11,23 @@ from tests.faults.backups.scheduled import CREDENTIALS, backing_up, use_service
 from tests.support.accounts import FIRST, SECOND
 from tests.support.replication import put_rules, rule, versioned_bucket
 from tests.support.server import ServerProcess
-from tests.support.status_client import call, status
+from tests.support.status_client import call, status, wait_for_problem
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
 
 CUT_OFF = """
 from bleepstore.metadata import MetadataEngine
+from bleepstore.s3.pipeline import Pipeline
 
+def create_pipeline(self, *arguments, real=Pipeline.__init__, **options):
+    real(self, *arguments, **options)
+    self._process = self._process_in_cluster
+
+Pipeline.__init__ = create_pipeline
 MetadataEngine.is_cut_off = True
 """
+"""A real node needs half a minute to notice that it is cut off."""
 TWO_NODES = """
 from bleepstore_admin.calls import server_calls, status_calls
 
@@ -130,3 +137,25 @@ def test_replication_that_does_not_run_has_no_refusing_target(store, sign_in, re
     console = sign_in(of=store.start())
     for path in ("/overview", "/server"):
         assert "Replication needs attention" not in console.get(path).text
+
+
+def test_public_url_of_test_restore_has_a_warning(store, sign_in):
+    store.settings = {"server": {"public_url": "https://s3.example.com"}}
+    store.start().stop()
+    (store.data / "metadata.db.trial").touch()
+    assert "may lead to the original store" in sign_in(SECOND, store.start()).get("/connect").text
+
+
+def test_versioning_with_paused_lifecycle_has_no_time_limit(store, sign_in):
+    store.settings = {"lifecycle": {"paused": True}, "buckets": [{"photos": {"keep_deleted": "1d"}}]}
+    wait_for_problem(store.start(), "lifecycle-paused")
+    assert "no time limit is applied now" in sign_in(of=store).get("/buckets/photos/settings").text
+
+
+def test_read_only_folder_has_no_writers(store, sign_in, tmp_path):
+    (tmp_path / "share" / "photos").mkdir(parents=True)
+    files = {"path": str(tmp_path / "share"), "read_only": True}
+    store.settings = {"storage": {"backend": "files", "files": files}}
+    console = sign_in(of=store.start())
+    for path in ("settings", "settings/policy"):
+        assert "Nobody while the store is read-only" in console.get(f"/buckets/photos/{path}").text

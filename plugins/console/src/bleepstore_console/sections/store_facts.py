@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from bleepstore.client import Client
 
 from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
+from bleepstore_console.sections.bucket_access import Audience
 from bleepstore_console.sections.present_value import or_unknown
 
 OFF_IN_TEST_RESTORE = ("lifecycle", "notifications", "replication")
@@ -22,6 +23,8 @@ class StoreFacts(NamedTuple):
     is_test_restore: bool = False
     problems: Mapping[str, str] = {}
     """The text of one problem of each kind. Only administrators see problems."""
+    has_read_only_folder: bool = False
+    """Only administrators can learn this."""
 
     @property
     def keeps_versions(self) -> bool:
@@ -30,6 +33,14 @@ class StoreFacts(NamedTuple):
     @property
     def is_gateway(self) -> bool:
         return not self.keeps_versions and not self.serves_folder
+
+    def writers(self, permitted: Audience) -> Audience:
+        """Who can write. The permissions stay visible, because they apply once the store is writable."""
+        is_read_only = self.has_read_only_folder or (self.is_test_restore and not self.keeps_versions)
+        if not is_read_only:
+            return permitted
+        notes = [f"Otherwise: {permitted.text}.", *permitted.notes]
+        return permitted._replace(text="Nobody while the store is read-only", notes=notes)
 
     def why_unsupported(self, feature: str) -> str:
         """Why this kind of server cannot have a feature, or ``""``."""
@@ -59,6 +70,7 @@ async def read_store_facts(server: ConsoleServer, client: Client) -> StoreFacts:
         disabled_features=server.disabled_features,
         serves_folder=bool(await or_unknown(server.serves_folder(client))),
         is_test_restore=server.is_test_restore or status.get("trial", False),
+        has_read_only_folder=status.get("folder", {}).get("read_only", False),
         problems={problem["kind"]: problem["text"] for problem in status.get("problems", ())},
     )
 

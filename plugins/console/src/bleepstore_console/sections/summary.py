@@ -36,7 +36,7 @@ async def rows(client: Client, bucket: str, store: StoreFacts) -> list[SummaryRo
         return SummaryRow(section.title, section, value._replace(entries=first_lines(value.entries)))
 
     settings = [section for section in SECTIONS if section is not POLICY_SECTION]
-    access_rows, *setting_rows = await gather(_access_rows(client, bucket), *map(row, settings))
+    access_rows, *setting_rows = await gather(_access_rows(client, bucket, store), *map(row, settings))
     return [*access_rows, *setting_rows]
 
 
@@ -63,11 +63,11 @@ async def present_value(section: Section, client: Client, bucket: str, store: St
     return value._replace(warnings=[*first_lines(value.warnings), *problems])
 
 
-async def _access_rows(client: Client, bucket: str) -> list[SummaryRow]:
+async def _access_rows(client: Client, bucket: str, store: StoreFacts) -> list[SummaryRow]:
     access = await bucket_access.read(client, bucket)
     return [
         SummaryRow("Who can read", POLICY_SECTION, _access_value(access.readers)),
-        SummaryRow("Who can write", POLICY_SECTION, _access_value(access.writers)),
+        SummaryRow("Who can write", POLICY_SECTION, _access_value(store.writers(access.writers))),
     ]
 
 
