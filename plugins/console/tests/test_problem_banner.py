@@ -81,10 +81,11 @@ def test_administrator_sees_problem_and_remedy_on_every_page(console, record, bu
         assert page.text.index('id="problems"') < page.text.index("<h1")
 
 
-def test_other_accounts_see_nothing_and_never_ask(sign_in, record, server):
+def test_other_accounts_see_nothing_and_ask_only_once(sign_in, record, server):
     record(DAMAGE)
-    refusals = server.log.read_text().count("GetStatus")
     console = sign_in(SECOND)
+    assert banner(console.get("/")) is None  # the sidebar asks whether to offer "Backups"
+    refusals = server.log.read_text().count("GetStatus")
     assert [banner(console.get("/")) for _ in range(3)] == [None] * 3
     assert server.log.read_text().count("GetStatus") == refusals
 
