@@ -163,7 +163,7 @@ def test_trial_says_so_and_makes_no_backup(sign_in, tmp_path):
         page, refusal = text_of(console.get("/backups")), text_of(console.post("/backups/run"))
     finally:
         server.kill()
-    assert ("is a test restore" in page, "is a trial" in refusal, "Back up now" in page) == (
+    assert ("is a test restore" in page, "neither makes" in refusal, "Back up now" in page) == (
         True,
         True,
         False,
