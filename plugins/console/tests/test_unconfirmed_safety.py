@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from bleepstore.problems import Problem, Problems
-from bleepstore_console.server import risks
+from bleepstore_console.server import notification_targets, risks
 
 from tests.faults.backups.saved_store import SavedStore
 from tests.faults.backups.scheduled import CREDENTIALS, backing_up, use_service
@@ -13,8 +13,6 @@ from tests.support.replication import put_rules, rule, versioned_bucket
 from tests.support.server import ServerProcess
 from tests.support.status_client import call, status, wait_for_problem
 from tests.support.waiting import wait_for
-
-pytestmark = pytest.mark.full
 
 CUT_OFF = """
 from bleepstore.metadata import MetadataEngine
@@ -83,16 +81,16 @@ def test_node_without_majority_shows_its_problems(store, sign_in):
     store.prelude = CUT_OFF
     store.start()
     for subject in "abcd":
-        problem = Problem(kind="cut", subject=subject, severity="critical", text="Cut.", remedy="Mend it.")
+        problem = Problem(kind="cut", subject=subject, severity="critical", text="Cut.", remedy="Fix it.")
         Problems(store.data).record(problem)
     status(store)
     console = sign_in(of=store)
     page = console.get("/overview").text
-    assert "Mend it." in page
+    assert "Fix it." in page
     assert "<details open>" in page
     assert "has lost contact" in console.get("/").text
-    wrong_keys = {"access_key": "unknown", "secret_key": FIRST.secret_key}
-    assert console.post("/sign-in", data=wrong_keys).is_error
+    for access_key, secret_key in ("unknown", FIRST.secret_key), (FIRST.access_key, "wrong"):
+        assert console.post("/sign-in", data={"access_key": access_key, "secret_key": secret_key}).is_error
 
 
 def test_node_out_of_service_needs_attention_and_activity_names_its_node(store, sign_in):
@@ -158,4 +156,15 @@ def test_read_only_folder_has_no_writers(store, sign_in, tmp_path):
     store.settings = {"storage": {"backend": "files", "files": files}}
     console = sign_in(of=store.start())
     for path in ("settings", "settings/policy"):
-        assert "Nobody while the store is read-only" in console.get(f"/buckets/photos/{path}").text
+        page = console.get(f"/buckets/photos/{path}").text
+        assert "Nobody while the store is read-only" in page
+        assert "behind this server has its own permissions" in page
+
+
+@pytest.mark.parametrize(
+    "fault", [{"dropped": 1}, {"refused": 1}, {"waiting_events": 1}, {"answer": None}, {"answer": "HTTP 500"}]
+)
+def test_notification_target_with_undelivered_events_is_not_green(fault):
+    healthy = {"failing_since": None, "refused": 0, "dropped": 0, "waiting_events": 0, "answer": "accepted"}
+    assert "good" in notification_targets._verdict(healthy)
+    assert "good" not in notification_targets._verdict(healthy | fault)
