@@ -114,6 +114,19 @@ def test_summary_with_public_destination_warns(console, s3, bucket, tab):
     assert f"{target} allows public access" in page(console, bucket, "/settings")
 
 
+def test_replication_to_public_bucket_needs_confirmation(console, s3, bucket):
+    target = f"{bucket}-copy"
+    s3.create_bucket(Bucket=target)
+    allow(s3, target)
+    path = f"/buckets/{bucket}/settings/replication"
+    form = {"do": "add", "target": target, "versioning": "on"}
+    question = console.post(path, data=form)
+    assert "enabled rule" not in page(console, bucket, "/settings")
+    assert 'name="public"' in question.text
+    console.post(path, data={**form, "public": "on"})
+    assert "1 enabled rule" in page(console, bucket, "/settings")
+
+
 @pytest.mark.parametrize("days", [1, 90])
 def test_time_limit_with_shorter_rule_mentions_it(console, s3, bucket, days):
     set_rule(s3, bucket, NoncurrentVersionExpiration={"NoncurrentDays": days})

@@ -29,6 +29,8 @@ def test_manual_offers_the_search_to_every_account(sign_in):
     [
         ("QUOTA", "docs/secure/quotas.md"),
         ("backup", "docs/operate/backup.md"),
+        ("how do I back up?", "docs/operate/backup.md"),
+        ("life cycle", "docs/use/lifecycle.md"),
         ("versioned", "docs/use/versions.md"),
         ("lifec", "docs/use/lifecycle.md"),
         ("--console-address", "docs/start/console.md"),

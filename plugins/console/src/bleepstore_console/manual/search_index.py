@@ -73,11 +73,16 @@ class SearchIndex:
 
     def search(self, text: str) -> Results:
         """Find the sections that have all words of ``text``. If they are few, add those with some."""
-        phrases = _phrases(text)
-        if not phrases:
+        keywords = _keywords(text)
+        if not keywords:
             return Results([], [])
+        # Without quotes, a word could be an operator.
+        phrases = [f'"{keyword}"' for keyword in keywords]
+        # "back up" also finds "backup", and "access denied" finds "AccessDenied".
+        compound = "".join(keywords)
+        all_words = " ".join(phrases)
         # Whole words come first, because the stem of "CORS" is also a prefix of "core" and "correct".
-        matches = self._select(" ".join(phrases))
+        matches = self._select(f'({all_words}) OR "{compound}"')
         if not matches:
             matches = self._select(" ".join(f"{phrase}*" for phrase in phrases))
         listed = {(match.page, match.anchor) for match in matches}
@@ -117,9 +122,8 @@ def _weight(section: Section) -> float:
     return 1.1 if is_introduction else 1.0
 
 
-def _phrases(text: str) -> list[str]:
-    """Quote each word, so that none is an operator. ``server.host`` becomes the phrase ``"server host"``."""
-    words = {" ".join(re.findall(r"[^\W_]+", word)) for word in text.lower().split()}
-    words.discard("")
-    keywords = words - STOP_WORDS
-    return [f'"{word}"' for word in sorted(keywords or words)]
+def _keywords(text: str) -> list[str]:
+    """The different words of a search, without punctuation. ``server.host`` becomes ``server host``."""
+    cleaned = (" ".join(re.findall(r"[^\W_]+", word)) for word in text.lower().split())
+    words = [word for word in dict.fromkeys(cleaned) if word]
+    return [word for word in words if word not in STOP_WORDS] or words

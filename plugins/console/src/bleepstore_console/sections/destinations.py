@@ -36,10 +36,17 @@ async def destination_warnings(client: Client, names: Iterable[str]) -> list[str
             if error.code == "NoSuchBucket":
                 warnings.append(f"The destination {name} does not exist, so nothing arrives there.")
                 continue
-        readers = readers_of(await read_settings(client, name))
-        if readers.level == "public":
-            warnings.append(f"The destination {name} allows public access. Who can read: {readers.text}.")
+        if warning := await public_warning(client, name):
+            warnings.append(warning)
     return warnings
+
+
+async def public_warning(client: Client, name: str) -> str:
+    """A warning if the bucket is known to be public, or ``""``."""
+    readers = readers_of(await read_settings(client, name))
+    if readers.level != "public":
+        return ""
+    return f"The destination {name} allows public access. Who can read: {readers.text}."
 
 
 def destination(form: FormData) -> str:

@@ -13,7 +13,12 @@ from starlette.datastructures import FormData
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.sections.deleted_objects import set_versioning
-from bleepstore_console.sections.destinations import bucket_names, destination, destination_warnings
+from bleepstore_console.sections.destinations import (
+    bucket_names,
+    destination,
+    destination_warnings,
+    public_warning,
+)
 from bleepstore_console.sections.documents import (
     ENCRYPTION,
     REPLICATION,
@@ -131,6 +136,7 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
         rules.replace(rule._replace(is_enabled=button == "resume"))
     else:
         rule = _edited(rule, form)
+        await _confirm_public_destination(client, bucket, rule.target, form)
         rules.replace(rule)
     try:
         if button in ("add", "save"):
@@ -160,6 +166,15 @@ def _edited(rule: ReplicationRule, form: FormData) -> ReplicationRule:
         copies_existing=text(form, "existing") == "on",
         copies_markers=text(form, "markers") == "on",
     )
+
+
+async def _confirm_public_destination(client: Client, bucket: str, target: str, form: FormData) -> None:
+    """Refuse a public destination until the visitor agrees, because a rule starts to copy at once."""
+    is_remote = target in (await _targets(client, bucket) or ())
+    if is_remote or text(form, "public") == "on":
+        return
+    if warning := await public_warning(client, target):
+        raise ClientError(409, "PublicDestination", f"Nothing was saved. {warning} Confirm this below.")
 
 
 async def _without_versioning(client: Client, bucket: str, target: str, form: FormData) -> list[str]:

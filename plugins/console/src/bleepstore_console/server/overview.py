@@ -16,7 +16,7 @@ from bleepstore_console.buckets import bucket_for_first_upload, may_create, usag
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.sections import deleted_objects
 from bleepstore_console.server.charts import History
-from bleepstore_console.server.protection import backup_target, last_status, protection_of
+from bleepstore_console.server.protection import last_status, protection_of
 from bleepstore_console.server.risks import all_risks
 from bleepstore_console.server.server_page import IN_SERVICE, disks, faults, node_states, replication_warnings
 from bleepstore_console.server.verdict import Verdict
@@ -60,7 +60,6 @@ async def show(visitor: Visitor) -> Response:
         nodes_in_service=nodes_in_service,
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         protection=protection_of(status, node),
-        target=backup_target(status),
         not_served=status.get("not_served"),
         knows_usage=bool(buckets) or await _may_list_usage(visitor),
         bucket_sizes=buckets,
