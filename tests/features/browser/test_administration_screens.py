@@ -29,7 +29,12 @@ SCREENS = {
     ),
     "search results": Screen("/buckets/photos/search?text=IMG_1", ".job-for-results"),
     "confirmation": Screen("/jobs", ".job-objects", f"(async () => {{ {CREATE} location = url; }})()"),
-    "failures": Screen("/jobs", ".job-failures", f"(async () => {{ {CREATE} {START} location = url; }})()"),
+    # The page of a running job reloads itself, which would interrupt the checks.
+    "failures": Screen(
+        "/jobs",
+        "main:not(:has([data-job])) .job-failures",
+        f"(async () => {{ {CREATE} {START} location = url; }})()",
+    ),
     "jobs": Screen("/jobs", "main .bar"),
     "group": Screen("/users/groups?group=editors", ".panel details[open]", "unfold()"),
     "user with groups": Screen("/users?user=kim", ".join"),
