@@ -200,7 +200,7 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"copy_time": 9000}))
     with backing_up(store) as server:
         assert "every 3 min, not 1 s: a copy of the database takes long" in status_command(server).stdout
-        wait_for(lambda: " min " in task_state(server), lambda: task_state(server))
+        wait_for(lambda: " minute" in task_state(server), lambda: task_state(server))
 
 
 def test_findings_of_the_check_are_a_problem_until_the_file_is_back(store):
