@@ -10,7 +10,7 @@ from bleepstore.client import Client, ClientError
 
 SIGNED_OUT = ("InvalidAccessKeyId", "InvalidClientTokenId", "SignatureDoesNotMatch")
 """Errors of S3 and IAM after which the keys of a session are worth nothing."""
-WRONG_REGION = re.compile(r"region .*is wrong; expecting '(?P<expected>[\w-]+)'")
+WRONG_REGION = re.compile(r"is wrong; expecting '(?P<expected>[\w-]+)'")
 
 
 @contextmanager
