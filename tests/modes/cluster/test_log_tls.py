@@ -138,9 +138,10 @@ def test_switch_to_an_encrypted_log_keeps_the_data_and_hides_it(tmp_path: Path) 
             node.cluster["tls"] = {**section, "log": False}
         with recording(nodes) as streams:
             start_all(nodes)
+            # Only a node in service must return the writes of other nodes.
+            wait_until_whole(nodes)
             put(nodes[0], "written-before")
             check_object(nodes[1], "written-before")
-            wait_until_whole(nodes)
             assert "log-not-encrypted" in nodes[0].problems()
             for node in nodes:
                 assert node.stop() == 0
@@ -156,11 +157,11 @@ def test_switch_to_an_encrypted_log_keeps_the_data_and_hides_it(tmp_path: Path) 
 
         with recording(nodes) as streams:
             start_all(nodes)
+            wait_until_whole(nodes)
             put(nodes[0], "written-after")
             for node in nodes:
                 check_object(node, "written-before")
                 check_object(node, "written-after")
-            wait_until_whole(nodes)
             assert not {"log-not-encrypted", "log-tls-differs"} & nodes[0].problems().keys()
             assert refuses(nodes[0], section, SECRET)
             assert not refuses(nodes[0], section, NEW_SECRET)
