@@ -222,7 +222,7 @@ def test_log_of_a_single_server_is_encrypted(tmp_path: Path, count: int) -> None
     section = issue(NAMES).write(tmp_path)
     with named_hosts(tmp_path, count) as nodes:
         for node in nodes:
-            node.cluster |= {"tls": section, "peers": peers(NAMES[:count])}
+            node.cluster |= {"tls": section, "peers": peers(NAMES[:count]), "consistency": "strong"}
         with recording(nodes) as streams:
             start_all(nodes)
             put(nodes[-1], "written-by-the-last")
