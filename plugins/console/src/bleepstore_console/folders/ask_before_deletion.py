@@ -47,7 +47,10 @@ async def needs_question(client: Client, selection: Selection) -> bool:
     if not is_conditional or not selection.names:
         return False
     recovery = await recovery_of(client, selection.bucket, selection.names)
-    return recovery.needs_warning if selection.asks_first else recovery.versioning != "Enabled"
+    if selection.asks_first:
+        return recovery.needs_warning
+    # The visitor has already agreed, but to a question that promised versioning.
+    return recovery.versioning != "Enabled"
 
 
 async def question(visitor: Visitor, selection: Selection) -> Response:
@@ -60,6 +63,9 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
     contents = await while_connected(visitor.request.receive, _contents(client, selection, hides=hides))
     folders = contents.values()
     recovery = await recovery_of(client, bucket, selection.names)
+    expiry = ""
+    if recovery.versioning == "Enabled":
+        expiry = await expiry_note(visitor, bucket, selection.names)
     return await visitor.page(
         "folders/ask_before_deletion.html",
         **selection._asdict(),
@@ -72,9 +78,7 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
             sum(each.hidden for each in folders),
         ),
         recovery=recovery,
-        expiry=await expiry_note(visitor, bucket, selection.names)
-        if recovery.versioning == "Enabled"
-        else "",
+        expiry=expiry,
         permissions=await allowed_actions(client, bucket, selection.prefix),
     )
 
