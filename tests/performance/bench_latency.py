@@ -1,45 +1,85 @@
 #!/usr/bin/env python3
-"""Measures the latency of requests with 1, 10, 100 and 1,000 clients: p50, p95, p99 and p99.9.
+"""Measures the latency of PUT, GET, LIST and DELETE with 1 to 1,000 clients: p50, p95, p99 and p99.9.
 
     python tests/performance/bench_latency.py [--clients 1 10 100 1000] [--servers NAME...]
 
-The clients send GETs and PUTs of 1 KB. Each keeps its connection open and sends the next request after the
-response. wrk corrects its percentiles for requests that it could not send during a slow one (coordinated
-omission).
+Objects are 1 KB, and a listing returns 100 keys. Each client keeps its connection open and sends the next
+request after the response. wrk corrects its percentiles for requests that it could not send during a slow one
+(coordinated omission).
 """
 
 from __future__ import annotations
 
 import os
+from functools import partial
 
 import buckets
 import report
 import wrk
 from bench import BUCKET, Bench, arguments
-from load import Load
+from presigned import Request
 from servers import Server
 
 BODY = os.urandom(1024)
 RATE = 12_000
-"""PUTs per second to prepare: more than any server answers."""
-STORED = 1000
+"""PUTs per second to prepare: more than any server handles."""
+READ_KEYS = [f"read/{number:04d}" for number in range(1000)]
+LISTED_KEYS = [f"listed/{number:04d}" for number in range(100)]
+CASES = {"PUT": "PUT 1 KB", "GET": "GET 1 KB", "LIST": "LIST 100 keys", "DELETE": "DELETE 1 KB"}
 
 
-def put(server: Server, count: int, round_: int, seconds: float) -> Load:
-    """PUTs of new keys."""
+def prepare_requests(server: Server, operation: str, prefix: str, put_count: int) -> list[Request]:
+    """Presign the requests of one run. PUT creates keys below ``prefix``, and DELETE removes them."""
     signer = server.presigner()
-    fresh = [
-        signer.request("PUT", f"{BUCKET}/{count}/{round_}/{number:07d}")
-        for number in range(int(RATE * seconds) + count)
+    if operation == "LIST":
+        return [signer.request("GET", BUCKET, {"list-type": "2", "prefix": "listed/"})]
+    if operation == "GET":
+        keys = READ_KEYS
+    elif operation == "PUT":
+        keys = [f"{prefix}{number:07d}" for number in range(put_count)]
+    else:
+        # Deleting a missing key also succeeds, but takes less work.
+        keys = buckets.list_keys(server, BUCKET, prefix)
+    if not keys:
+        raise SystemExit(f"{server.name} completed no PUT, so there is nothing to delete: raise --seconds")
+    return [signer.request(operation, f"{BUCKET}/{key}") for key in keys]
+
+
+def measure(bench: Bench, clients: int, round_: int) -> None:
+    """Run each operation on all servers in turn."""
+    seconds = bench.options.seconds
+    prefix = f"written/{clients}/{round_}/"
+    put_count = int(RATE * seconds) + clients
+    clients_text = "1 client" if clients == 1 else f"{clients:,} clients"
+    for operation, name in CASES.items():
+        for server in bench.servers:
+            load = partial(
+                wrk.run,
+                server.url,
+                prepare_requests(server, operation, prefix, put_count),
+                connections=clients,
+                seconds=seconds,
+                body=BODY if operation == "PUT" else None,
+                once=operation in ("PUT", "DELETE"),
+            )
+            bench.run(server, f"{name}, {clients_text}", round_, load)
+
+
+def write_report(bench: Bench) -> None:
+    figures = bench.found()
+    servers = [server.name for server in bench.servers]
+    bench.notes += [
+        "Each cell shows the latency in milliseconds at p50 / p95 / p99 / p99.9, averaged over the rounds. "
+        "The bold ratio is its p99 divided by the first server's. DELETE removes the keys that PUT created, "
+        "and stops early if it runs out of keys.",
+        f"A run lasts up to {bench.options.seconds:g} s, and requests that are still waiting at its end are "
+        "not counted. A percentile close to that duration is therefore a lower bound.",
     ]
-    return wrk.run(server.url, fresh, connections=count, seconds=seconds, body=BODY, once=True)
-
-
-def get(server: Server, count: int, seconds: float) -> Load:
-    """GETs of the same thousand keys."""
-    signer = server.presigner()
-    stored = [signer.request("GET", f"{BUCKET}/stored/{number:04d}") for number in range(STORED)]
-    return wrk.run(server.url, stored, connections=count, seconds=seconds)
+    text = report.table(figures, servers, report.latency_cell)
+    text += f"\n\n## Requests per second\n\n{report.table(figures, servers)}"
+    text += "\n\n## Maximum latency and peak memory\n\n"
+    text += report.table(figures, servers, report.extremes_cell, generator=False)
+    report.write(bench, "latency", "Latency", text, report.as_latency(figures, "99"))
 
 
 def main() -> None:
@@ -49,35 +89,11 @@ def main() -> None:
     with Bench(options) as bench:
         for server in bench.servers:
             buckets.make(server, BUCKET)
-            signer = server.presigner()
-            stored = [signer.request("PUT", f"{BUCKET}/stored/{number:04d}") for number in range(STORED)]
-            wrk.run(server.url, stored, connections=8, seconds=60, body=BODY, once=True)
+            buckets.fill(server, BUCKET, READ_KEYS + LISTED_KEYS, body=BODY)
         for round_ in bench.turns():
-            for count in options.clients:
-                for server in bench.servers:
-
-                    def load(server: Server = server, count: int = count, round_: int = round_) -> Load:
-                        return put(server, count, round_, options.seconds)
-
-                    bench.run(server, f"PUT 1 KB, {count:,} clients", round_, load)
-                for server in bench.servers:
-
-                    def load(server: Server = server, count: int = count) -> Load:
-                        return get(server, count, options.seconds)
-
-                    bench.run(server, f"GET 1 KB, {count:,} clients", round_, load)
-        found = bench.found()
-        servers = [server.name for server in bench.servers]
-        bench.notes.append(
-            "Each cell has the latency in milliseconds at p50 / p95 / p99 / p99.9 (mean of the rounds), and "
-            "the ratio of its p99 to that of the first server. Errors are responses with status 400 or more, "
-            f"closed connections, and requests without a response within {wrk.TIMEOUT} s."
-        )
-        text = report.table(found, servers, report.latency_cell)
-        text += f"\n\n## Requests per second\n\n{report.table(found, servers)}"
-        text += "\n\n## Longest latency and maximum memory\n\n"
-        text += report.table(found, servers, report.extremes_cell, generator=False)
-        report.write(bench, "latency", "Latency", text, report.as_latency(found, "99"))
+            for clients in options.clients:
+                measure(bench, clients, round_)
+        write_report(bench)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ The servers start in turn. The first start uses an empty directory, later ones t
 started when it answers a request (SeaweedFS: when it can create a bucket). Memory is that of all processes of
 a server: resident (RSS), and proportional (PSS), in which shared pages count once.
 
-A server whose first start is slow starts only twice.
+A server whose first start is slow is not restarted often enough for a meaningful best time.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ def main() -> None:
                     server.stop()
         for name, (first, *later) in times.items():
             bench.figure(Figure("first start, empty disk", name, first, "s"))
-            if later:
+            if later and first < SLOW_START:
                 bench.figure(Figure("start, best", name, min(later), "s", spread=(min(later), max(later))))
         measure_memory(bench)
         servers = [server.name for server in bench.servers]
@@ -117,8 +117,12 @@ def main() -> None:
             "All servers run at once. Those written in Python share pages of their libraries with each other "
             "and with the benchmark, which lowers their proportional memory."
         )
+        bench.notes.append(
+            f"*Start, best* is the fastest of {options.starts - 1} restarts. To save time, it is not "
+            f"measured for a server whose first start takes more than {SLOW_START:g} s."
+        )
         report.write(
-            bench, "startup", "Start and memory", report.table(found, servers, generator=False), found
+            bench, "startup", "Startup time and memory", report.table(found, servers, generator=False), found
         )
 
 

@@ -15,6 +15,7 @@ import argparse
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import cycle
 
 import buckets
 import clients
@@ -59,47 +60,38 @@ class Keys:
 
     def __init__(self, server: Server, size: Size, connections: int, round_: int) -> None:
         self.signer = server.presigner()
-        self.prefix = f"{BUCKET}/{size.bytes}/{connections}/{round_}"
-        self.stored = 0
+        self.prefix = f"{size.bytes}/{connections}/{round_}/"
+        self.stored: list[str] = []
 
-    def path(self, number: int, kind: str = "put") -> str:
-        """The path of a key: bucket and key."""
-        return f"{self.prefix}/{kind}/{number:07d}"
+    def new(self, kind: str, count: int) -> list[str]:
+        return [f"{self.prefix}{kind}/{number:07d}" for number in range(count)]
 
-    def requests(self, method: str, count: int, kind: str = "put") -> list[Request]:
-        """Presigned requests for the first ``count`` keys."""
-        return [self.signer.request(method, self.path(number, kind)) for number in range(count)]
+    def requests(self, method: str, keys: list[str]) -> list[Request]:
+        return [self.signer.request(method, f"{BUCKET}/{key}") for key in keys]
 
 
 def once(server: Server, operation: str, size: Size, connections: int, keys: Keys, seconds: float) -> Load:
     """Run one operation on one server."""
     count = int(size.rate * seconds) + connections
     if operation == "PUT":
-        fresh = keys.requests("PUT", count)
-        done = send(server, fresh, size, connections, seconds, body=BODY[: size.bytes], finite=True)
-        keys.stored = done.requests
-        return done
+        fresh = keys.requests("PUT", keys.new("put", count))
+        return send(server, fresh, size, connections, seconds, body=BODY[: size.bytes], finite=True)
     if operation == "LIST":
         request = keys.signer.request("GET", LISTED, {"list-type": "2", "max-keys": "1000"})
         return wrk.run(server.url, [request], connections=connections, seconds=seconds)
     if not keys.stored:
         return Load(0, 0.0, 0, 1, 0.0, told="nothing was put")
-    some = min(keys.stored, 5000)
+    read_keys = keys.stored[:5000]
     if operation == "DELETE":
         return send(server, keys.requests("DELETE", keys.stored), size, connections, seconds, finite=True)
     if operation == "GET":
-        return send(server, keys.requests("GET", some), size, connections, seconds)
+        return send(server, keys.requests("GET", read_keys), size, connections, seconds)
     if operation == "HEAD":
-        sent = [Sent(request) for request in keys.requests("HEAD", some)]
+        sent = [Sent(request) for request in keys.requests("HEAD", read_keys)]
     else:
         sent = [
-            Sent(
-                keys.signer.request(
-                    "PUT", keys.path(number, "copy"), copy_source="/" + keys.path(number % keys.stored)
-                ),
-                b"",
-            )
-            for number in range(count)
+            Sent(keys.signer.request("PUT", f"{BUCKET}/{target}", copy_source=f"/{BUCKET}/{source}"), b"")
+            for target, source in zip(keys.new("copy", count), cycle(keys.stored))
         ]
     finite = operation == "COPY"
     return clients.run(server.url, sent, connections=connections, seconds=seconds, once=finite)
@@ -164,6 +156,9 @@ def alternate(bench: Bench, size: Size, connections: int, round_: int) -> None:
                 return once(server, operation, size, connections, held, options.seconds)
 
             bench.run(server, case, round_, load, size=size.bytes if in_bytes else None)
+            if operation == "PUT":
+                bench.settle()  # uploads that were in flight must finish or fail first
+                held.stored = buckets.list_keys(server, BUCKET, held.prefix)
 
 
 def skipped(options: argparse.Namespace, size: Size, connections: int, operation: str, case: str) -> bool:

@@ -58,6 +58,16 @@ def fill(
     return done
 
 
+def list_keys(server: Server, bucket: str, prefix: str) -> list[str]:
+    """Return the keys that exist below a prefix.
+
+    A count of successful PUTs does not identify them: wrk disconnects at the end of a run, and a server may
+    abandon an earlier upload after it has acknowledged a later one.
+    """
+    pages = client(server).get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
+    return [entry["Key"] for page in pages for entry in page.get("Contents", [])]
+
+
 def clear(server: Server) -> None:
     """Delete all buckets that the benchmark has created, with their objects."""
     s3 = client(server)

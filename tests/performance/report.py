@@ -76,7 +76,9 @@ def latency_cell(figure: Figure | None, first: Figure | None) -> str:
     """Percentiles in milliseconds, and the ratio of the p99 to that of the first server."""
     if figure is None or not figure.latency:
         return ""
-    words = [" / ".join(f"{figure.latency[name]:.3g}" for name in ("50", "95", "99", "99.9"))]
+    if not figure.value:
+        return cell(figure, first)  # without a response, wrk reports a latency of zero
+    words = [" / ".join(number_text(figure.latency[name]) for name in ("50", "95", "99", "99.9"))]
     if first is not None and first is not figure and first.latency.get("99"):
         words.append(f"**{figure.latency['99'] / first.latency['99']:.2f}x**")
     if figure.errors:

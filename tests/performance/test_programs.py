@@ -69,6 +69,10 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
         from_disk = {figure["case"]: figure["from_disk"] for figure in figures}
         assert from_disk["GET 10 MiB, cold"] > 0.95
         assert from_disk["GET 10 MiB, warm"] < 0.5
+    if name == "latency":
+        assert {figure["case"].split()[0] for figure in figures} == {"PUT", "GET", "LIST", "DELETE"}
+        for figure in figures:
+            assert 0 < figure["latency"]["50"] <= figure["latency"]["95"] <= figure["latency"]["99"]
     summary_of(output)
     is_in_manual = name != "small_reads"
     assert (f"[{name}]({name}.md)" in (output / "README.md").read_text()) == is_in_manual
