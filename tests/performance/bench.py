@@ -122,7 +122,7 @@ class Bench:
     def run(
         self, server: Server, case: str, round_: int, load: Callable[[], Load], *, size: int | None = None
     ) -> Load:
-        """Run one load, and record the processor time, memory and disk reads of the server."""
+        """Run one load, and record the CPU time, memory and disk reads of the server."""
         os.sync()  # otherwise this run would pay for writes of the previous one
         self.settle()
         pids = server.pids()

@@ -204,15 +204,13 @@ def write_report(bench: Bench, stores: list[Store]) -> None:
     latencies = sorted((one for one in bench.found() if one.latency), key=lambda one: one.case)
     bench.notes.append(
         "The objects are random bytes, and all are in the database. Writes replace objects with random keys. "
-        "The target is a folder on the disk of the store. Two stores make their runs at the same time. "
+        "The target is a folder on the store's disk. Two stores are backed up concurrently. "
         "The unchanged store, whose database is in the page cache, and the latency are measured alone."
     )
     names = [store.server.name for store in stores]
     text = f"## Runs\n\n{report.table(bench.figures, names, cell, generator=False)}\n\n"
     text += f"## Latency of {CLIENTS} clients during a backup by the server\n\n"
-    text += (
-        f"Milliseconds at p50 / p95 / p99 / p99.9 (mean of loads of {SLICE} s), and the ratio of the p99.\n\n"
-    )
+    text += f"Milliseconds at p50 / p95 / p99 / p99.9 (mean of loads of {SLICE} s), and the p99 ratio.\n\n"
     text += report.table(latencies, [WITHOUT, DURING], report.latency_cell)
     report.write(bench, "backups", "Backups to a URL", text, report.as_latency(latencies, "99"))
 

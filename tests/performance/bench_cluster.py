@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the processor time of a request in clusters of several sizes, next to one server and MinIO.
+"""Measures the CPU time of a request in clusters of several sizes, next to one server and MinIO.
 
     python tests/performance/bench_cluster.py [--only PUT "GET 1 MB"] [--servers cluster:6 cluster@COMMIT:6]
 
@@ -106,7 +106,7 @@ def measure_row(bench: Bench, server: Server, row: str, keys: Sequence[str]) -> 
 def measure_server(bench: Bench, server: Server, rows: Sequence[str]) -> None:
     bench.start(server)
     if not server.pids():
-        raise SystemExit(f"{server.name}: its processor time is unknown, because it is not on this machine")
+        raise SystemExit(f"{server.name}: its CPU time is unknown, because it is not on this machine")
     buckets.make(server, BUCKET)
     sizes = sorted({ROWS[row][1] for row in rows})
     keys = {size: fill(bench, server, size) for size in sizes}
@@ -155,9 +155,9 @@ def main() -> None:
         for server in bench.servers:
             measure_server(bench, server, rows)
         bench.notes.append(
-            "Each cell has the processor milliseconds for one request: the median, and the lowest and the "
+            "Each cell shows the CPU milliseconds per request: the median, and the lowest and the "
             "highest round in parentheses. Rounds with a failed request do not count. Each node has "
-            f"{options.clients} clients, which send presigned requests. A node of BleepStore has one worker, "
+            f"{options.clients} clients, which send presigned requests. A BleepStore node has one worker, "
             "and its time includes its NATS server. PUTs create new keys. GETs ask each node for all "
             f"{options.objects} objects, whichever node wrote them. One server keeps an object of 32 KB in "
             "its database, and a cluster keeps it in a file."

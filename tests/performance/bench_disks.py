@@ -38,7 +38,7 @@ RATES = {"1 KiB": 12_000, "128 KiB": 4000}
 BEFORE, DURING = "before a drain", "during a drain"
 THREE, SPEED = "three disks", "speed"
 PARTS = ("rates", "small", "drain")
-PER_FILE = "processor time for each file"
+PER_FILE = "CPU time per file"
 
 Loads = dict[str, Callable[[], Load]]
 
@@ -118,7 +118,7 @@ def compare_rates(bench: Bench, originals: list[BleepStore]) -> None:
 
 
 def measure_small_files(bench: Bench, original: BleepStore) -> None:
-    """Measure the processor time of the commands while no server runs, and then a drain with clients."""
+    """Measure the CPU time of the commands while no server runs, and then a drain with clients."""
     server = another_server(bench, original, "small files", storage={"inline_limit": KIB})
     files = bench.options.files
     buckets.make(server, BUCKET)
@@ -252,21 +252,21 @@ def write_report(bench: Bench, originals: list[BleepStore]) -> None:
         return (report.table(chosen, names, *cell, **options) if chosen else "Not measured.") + "\n\n"
 
     bench.notes += [
-        "The disks are folders on one file system, so a drain reads and writes the device of the clients.",
-        f"GETs repeat {STORED} objects, so each worker remembers the disks of their files.",
+        "The disks are folders on one file system, so a drain and the clients share one device.",
+        f"GETs repeat {STORED} objects, so each worker caches which disk holds each file.",
     ]
     text = "## One disk and three\n\n"
     for original in originals:
         text += table([original.name, column(bench, original, THREE)])
     text += "## Latency during a drain\n\n"
-    text += "Milliseconds at p50 / p95 / p99 / p99.9 (mean of the rounds), and the ratio of the p99.\n\n"
+    text += "Milliseconds at p50 / p95 / p99 / p99.9 (mean of the rounds), and the p99 ratio.\n\n"
     for original in originals:
         text += table([column(bench, original, title) for title in (BEFORE, DURING)], report.latency_cell)
-    text += "## Speed of a drain\n\nSmall files have 2 KiB. "
+    text += "## Drain speed\n\nSmall files are 2 KiB. "
     text += "In the other drains, most bytes are in files of 1 and 16 MiB.\n\n"
     text += table([column(bench, original, SPEED) for original in originals], generator=False)
     text += f"## Small files\n\nThe commands process {bench.options.files:,} files of 2 KiB while no "
-    text += "server runs, and their start is included.\nA drain copies, syncs and reads back each file. "
+    text += "server runs, including their startup time.\nA drain copies, syncs and reads back each file. "
     text += "Salvage only links it.\n\n"
     text += table([column(bench, original, PER_FILE) for original in originals], generator=False)
     latencies = [figure for figure in figures if figure.server in (BEFORE, DURING)]

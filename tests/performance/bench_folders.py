@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures a served folder next to ``rclone serve s3``: requests, scans, memory and idle processor time.
+"""Measures a served folder next to ``rclone serve s3``: requests, scans, memory and idle CPU time.
 
     python tests/performance/bench_folders.py [--files 10000 100000] [--large MIB] [--changes 2]
 
@@ -229,7 +229,7 @@ def measure_idle(bench: Bench, tree: Tree) -> None:
     bench.figure(Figure(tree.case("until an edit in place is listed"), first.name, delay, "s"))
     for server, used in zip(bench.servers, before, strict=True):
         share = 100 * (cpu_seconds(server.pids()) - used) / (time.monotonic() - began)
-        bench.figure(Figure(tree.case("idle share of a processor"), server.name, share, "%"))
+        bench.figure(Figure(tree.case("idle CPU use"), server.name, share, "%"))
         bench.figure(Figure(tree.case("memory, idle"), server.name, resident(server.pids()) / 1e6, "MB"))
 
 
@@ -262,19 +262,19 @@ def finish(bench: Bench, options: argparse.Namespace) -> None:
     text = f"""## Requests
 
 Each server has its own copy of the tree: files of 1 KiB, {IN_FOLDER} in each folder, and one file of
-{options.large} MiB. A cell has the rate, the processor time per request, and the rate of the first server
+{options.large} MiB. A cell shows the rate, the CPU time per request, and the first server's rate
 divided by this one.
 
 {report.table(rates, names, report.cell_with_warning)}
 
 ## Scans and memory
 
-Each server gets a new file after its start; "later" means that it had not listed the file at the end. rclone
-keeps the entries of a folder for five minutes by default (`--dir-cache-time`). The first server gets
-{options.changes} more, each when it lists the one before, and the table has their longest delay. Then a file
-is edited in place, which only a full scan finds. The idle share is measured until that scan has ended, and
+A file is added after each server starts; "later" means that it was still unlisted at the end. rclone
+caches folder entries for five minutes by default (`--dir-cache-time`). The first server gets
+{options.changes} more, each as soon as the last is listed, and the table shows the longest delay. Then a file
+is edited in place, which only a full scan finds. Idle CPU use is measured until that scan has ended, and
 includes a small listing every {IDLE_POLL:g} s. Memory is the resident memory of all processes;
-under load, BleepStore starts up to one for each processor.
+under load, BleepStore starts up to one per CPU core.
 
 {report.table(bench.figures, names, plain_cell, generator=False)}"""
     report.write(bench, "folders", "Folders", text, rates)

@@ -233,8 +233,8 @@ def finish(bench: Bench, limits: Sequence[dict[str, float]]) -> None:
     bench.notes += [
         f"Each row has {options.rounds} rounds, in which the servers take turns. A run lasts "
         f"{options.seconds:g} s, and a fifth of that for 1 MiB. {options.clients} clients send the requests, "
-        "unless the row names one client. Bodies are not signed, unless the row says so.",
-        f"{report.SPREAD_NOTE} The last column has the share of all processors that the load generator used.",
+        "unless the row says one client. Bodies are not signed, unless the row says so.",
+        f"{report.SPREAD_NOTE} The last column shows the load generator's share of all CPU cores.",
     ]
     text = (
         f"{report.table(measured, [server.name for server in bench.servers], report.cell_with_spread)}\n\n"

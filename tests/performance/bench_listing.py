@@ -199,11 +199,11 @@ def finish(bench: Bench) -> None:
     found = bench.found()
     servers = [server.name for server in bench.servers]
     bench.notes.append(
-        "Each cell has the latency of a page for one client in milliseconds at p50 / p95 / p99 / p99.9, and "
+        "Each cell shows the latency per page for one client in milliseconds at p50 / p95 / p99 / p99.9, and "
         "the ratio of its p99 to that in the first column."
     )
     text = report.table(found, servers, report.latency_cell)
-    text += "\n\n## Pages per second, and processor time per page\n\n"
+    text += "\n\n## Pages per second, and CPU time per page\n\n"
     text += report.table(found, servers, report.cell_with_warning)
     report.write(bench, "listing", "Listings", text, report.as_latency(found, "50"))
 

@@ -125,7 +125,7 @@ def finish(bench: Bench) -> None:
         f"started are dropped from the page cache. {report.SPREAD_NOTE}"
     )
     text = report.table(found, servers, report.cell_with_spread)
-    text += "\n\n## Maximum memory in MiB\n\n"
+    text += "\n\n## Peak memory in MiB\n\n"
     memory = [Figure(f.case, f.server, f.peak, "MiB") for f in found if f.peak]
     text += report.table(memory, servers, generator=False)
     report.write(bench, "multipart", "Multipart uploads", text, found)

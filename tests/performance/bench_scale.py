@@ -94,8 +94,8 @@ def put_beside_gets(filled: Filled, seconds: float) -> Load:
 LOADS = {
     f"GET, {CONNECTIONS} clients": get,
     f"GET, {CONNECTIONS} clients, cold": get_cold,
-    f"GET, {BESIDE} clients, beside PUTs": get_beside_puts,
-    f"PUT, {CONNECTIONS} clients, beside GETs": put_beside_gets,
+    f"GET, {BESIDE} clients, during PUTs": get_beside_puts,
+    f"PUT, {CONNECTIONS} clients, during GETs": put_beside_gets,
 }
 
 
@@ -142,12 +142,12 @@ def finish(bench: Bench) -> None:
     found = bench.found()
     servers = [server.name for server in bench.servers]
     bench.notes.append(
-        "Each cell has the latency in milliseconds at p50 / p95 / p99 / p99.9, and the "
+        "Each cell shows the latency in milliseconds at p50 / p95 / p99 / p99.9, and the "
         "ratio of its p99 to that in the first column."
     )
     text = report.table(found, servers, report.latency_cell)
-    text += f"\n\n## Requests per second, and processor time per request\n\n{report.table(found, servers)}"
-    text += "\n\n## Longest latency and maximum memory\n\n"
+    text += f"\n\n## Requests per second, and CPU time per request\n\n{report.table(found, servers)}"
+    text += "\n\n## Maximum latency and peak memory\n\n"
     text += report.table(found, servers, report.extremes_cell, generator=False)
     report.write(bench, "scale", "Ten million keys", text, report.as_latency(found, "50"))
 

@@ -117,9 +117,9 @@ def finish(bench: Bench, cli_version: str | None) -> None:
         f"{sdk_load.CLIENTS} clients send requests that are signed in their headers. A run lasts at least "
         f"{options.seconds:g} s and {options.requests} requests. Reads choose random keys, and PUTs write "
         "new ones. The generator computes the SHA-256 of its body and chunks only once.",
-        "Each cell has the throughput, the processor time of the server per request, and the number of "
-        "requests in all rounds. The ratio is the throughput of the first server divided by that of the "
-        "faster of MinIO and SeaweedFS. The last column has the share of all processors that the load "
+        "Each cell shows the throughput, the server's CPU time per request, and the number of "
+        "requests in all rounds. The ratio is the first server's throughput divided by that of the "
+        "faster of MinIO and SeaweedFS. The last column shows the share of all CPU cores that the load "
         "generator used, lowest to highest.",
     ]
     ratio = ("ratio", partial(ratio_to_best_peer, figures, servers[0]))
@@ -129,10 +129,10 @@ def finish(bench: Bench, cli_version: str | None) -> None:
         costs = [replace(f, value=(f.cpu or 0.0) / 1e6, unit="s", cpu=None) for f in uploads]
         text += (
             f"\n\n## Upload with the AWS CLI\n\n{cli_version} uploads a file in parts over HTTP, with its "
-            "default settings. Each cell has the processor time of the server for the file, and in bold this "
-            f"time divided by that of the first server.\n\n{report.table(costs, servers, generator=False)}"
+            "default settings. Each cell shows the server's CPU time for the file, and in bold this "
+            f"time divided by the first server's.\n\n{report.table(costs, servers, generator=False)}"
         )
-    report.write(bench, "sdk", "Requests of SDKs", text, figures)
+    report.write(bench, "sdk", "SDK requests", text, figures)
 
 
 def main() -> None:

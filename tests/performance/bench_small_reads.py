@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the processor time for GET, HEAD and PUT of 1 KB with that of an earlier commit.
+"""Compares the CPU time for GET, HEAD and PUT of 1 KB with that of an earlier commit.
 
     python tests/performance/bench_small_reads.py [--commit COMMIT] [--keys 20000]
 
@@ -55,7 +55,7 @@ def add_commit(bench: Bench, commit: str) -> None:
 
 
 def cpu_cell(figure: Figure | None, first: Figure | None) -> str:
-    """The usual cell with its count, and how much the processor time of the first server differs."""
+    """The usual cell with its count, and how much the CPU time of the first server differs."""
     text = report.cell_with_count(figure, first)
     if figure and first and figure is not first and figure.cpu and first.cpu:
         text += f" · **{100 * (first.cpu / figure.cpu - 1):+.0f} %**"
@@ -84,9 +84,9 @@ def main() -> None:
                         bench.run(server, case, round_, partial(load, server, request))
         bench.notes.append(
             f"{sdk_load.CLIENTS} clients use random keys of {options.keys:,}, with signatures in headers. "
-            "The IAM user has a policy with two statements. Each cell has the throughput, the processor time "
+            "The IAM user has a policy with two statements. Each cell shows the throughput, the CPU time "
             "of the server per request, and the number of requests in all rounds. The bold figure is the "
-            "change of the processor time from this server to the first one."
+            "change of the CPU time from this server to the first one."
         )
         figures = bench.found()
         text = report.table(figures, [server.name for server in bench.servers], cpu_cell)

@@ -181,11 +181,11 @@ def measure_large_copies(bench: Bench, store: Store) -> None:
         seconds = store.seconds_of("POST", store.bucket, "forks", name="large")
     values = {
         f"large fork: {objects} of 200 bytes": (seconds, "s"),
-        "processor time of this fork": (cpu_seconds(pids) - used, "s"),
+        "CPU time of this fork": (cpu_seconds(pids) - used, "s"),
         "memory before it": (memory / 1e6, "MB"),
-        "highest memory of the process that copies": (own.highest / 1e6, "MB"),
-        "highest memory of all processes": (max(peak.highest, resident(pids)) / 1e6, "MB"),
-        "growth of the database for each object": ((store.used_bytes() - size) / store.objects, "bytes"),
+        "peak memory of the copying process": (own.highest / 1e6, "MB"),
+        "peak memory of all processes": (max(peak.highest, resident(pids)) / 1e6, "MB"),
+        "database growth per object": ((store.used_bytes() - size) / store.objects, "bytes"),
         f"snapshot of {objects}": (store.seconds_of("POST", store.bucket, "snapshots", name="idle"), "s"),
         "removal of this snapshot": (store.seconds_of("DELETE", store.bucket, "snapshots", "idle"), "s"),
     }
@@ -290,7 +290,7 @@ def write_report(bench: Bench) -> None:
     idle = [figure for figure in bench.figures if figure.server == WITH]
     text = f"""## An idle server
 
-A time lasts from the admin call until the last row is copied or released. Small forks show the median of
+Times run from the admin call until the last row is copied or released. Small forks show the median of
 {options.forks}. The objects in parts share the files of one upload. Memory is resident memory.
 The copy keeps one process busy, so the server may start a second worker for other requests.
 
@@ -300,14 +300,14 @@ The copy keeps one process busy, so the server may start a second worker for oth
 
 ## Latency during a snapshot of {options.large:,} objects
 
-The clients read and write random keys of the bucket that is copied. Cells have milliseconds at p50 / p95 /
-p99 / p99.9 (mean of loads of {SLICE} s), and the ratio of the p99.
+The clients read and write random keys of the bucket that is copied. Cells show milliseconds at p50 / p95 /
+p99 / p99.9 (mean of loads of {SLICE} s), and the p99 ratio.
 
 {report.table(latencies, [BEFORE, COPYING, REMOVING], report.latency_cell)}
 
 ## A bucket without snapshots
 
-Other buckets of the first store have snapshots and forks. A cell has the rate, the processor time per
+Other buckets of the first store have snapshots and forks. A cell shows the rate, the CPU time per
 request, and the rate of the first store divided by this one.
 
 {report.table(rates, [WITH, WITHOUT], report.cell_with_warning)}"""

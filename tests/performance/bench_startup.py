@@ -106,7 +106,7 @@ def main() -> None:
         servers = [server.name for server in bench.servers]
         found = bench.found()
         bench.notes.append(
-            "Each cell has the value, and in bold the value divided by that of the first server. A server is "
+            "Each cell shows the value, and in bold the value divided by the first server's. A server is "
             f"idle after {options.idle:g} s without requests. The first large object is one PUT with a CRC32 "
             f"and one GET of {LARGE // MIB} MiB; before it, BleepStore also answers a health check and "
             f"`bleepstore status`. The load is PUT and GET of 1 KB with {CONNECTIONS} "
@@ -114,7 +114,7 @@ def main() -> None:
             f"and download {LARGE_LOAD[MIB]} objects of 1 MiB and {LARGE_LOAD[LARGE]} of {LARGE // MIB} MiB."
         )
         bench.notes.append(
-            "All servers run at once. Those written in Python share pages of their libraries with each other "
+            "All servers run side by side. Those written in Python share library pages with each other "
             "and with the benchmark, which lowers their proportional memory."
         )
         bench.notes.append(

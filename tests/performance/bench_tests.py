@@ -5,7 +5,7 @@
 
 All run the same tests in turn, with one client. The table has the fastest run of each: the time of pytest
 from start to end, the time of the test functions, and the difference, which includes imports and fixtures. A
-decorated function also resets the state and creates its bucket. On a busy machine, compare the processor time
+decorated function also resets the state and creates its bucket. On a busy machine, compare the CPU time
 of all processes instead. The last line is the best start of BleepStore's server.
 `make emulators` installs moto.
 """
@@ -79,13 +79,13 @@ def s3_bucket(s3_client):
 
 
 def cpu() -> float:
-    """Processor time of all ended child processes, in seconds."""
+    """CPU time of all ended child processes, in seconds."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
 
 def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
-    """Run pytest. Return its duration, that of its tests, and its processor time, in seconds."""
+    """Run pytest. Return its duration, that of its tests, and its CPU time, in seconds."""
     report = ("--junitxml=report.xml", "-o", "junit_duration_report=call")
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *report]
     begun, used = time.perf_counter(), cpu()
@@ -100,7 +100,7 @@ def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
 
 
 def start() -> tuple[float, float]:
-    """Start the server and end it. Return the time until it was ready, and its processor time, in seconds."""
+    """Start the server and end it. Return the time until it was ready, and its CPU time, in seconds."""
     begun, used = time.perf_counter(), cpu()
     with Server():
         ready = time.perf_counter() - begun
@@ -144,13 +144,13 @@ def main() -> None:
         for _ in range(options.turns):
             for name, project in projects.items():
                 times.setdefault(name, []).append(turn(*project))
-    print(f"| {options.tests} tests with one bucket each | pytest | tests | difference | processor time |")
+    print(f"| {options.tests} tests with one bucket each | pytest | tests | difference | CPU time |")
     print("|---|---|---|---|---|")
     for name, turns in times.items():
         whole, tests, used = min(turns)
         print(f"| {name} | {whole:.2f} s | {tests:.2f} s | {whole - tests:.2f} s | {used:.2f} s |")
     ready, used = min(start() for _ in range(STARTS))
-    print(f"\nThe server of BleepStore starts in {ready:.2f} s, with {used:.2f} s of processor time.")
+    print(f"\nThe server of BleepStore starts in {ready:.2f} s, with {used:.2f} s of CPU time.")
 
 
 if __name__ == "__main__":

@@ -172,9 +172,9 @@ def finish(bench: Bench) -> None:
     measured = bench.found()
     servers = [server.name for server in bench.servers]
     bench.notes += [
-        "Each cell has the throughput, the processor time of the server per request, and in bold the "
-        "throughput of the first server divided by this one. The last column has the share of all "
-        f"{os.cpu_count()} processors that the load generator used, lowest to highest. Requests are "
+        "Each cell shows the throughput, the server's CPU time per request, and in bold the "
+        "throughput of the first server divided by this one. The last column shows the share of all "
+        f"{os.cpu_count()} CPU cores that the load generator used, lowest to highest. Requests are "
         "presigned, and their bodies are not signed.",
         "DELETE deletes the keys that PUT created. Each run starts after a sync of the disk.",
     ]

@@ -5,7 +5,7 @@
 
 In each round, wrk loads one bucket and then the other, in alternating order. It prints JSON with the medians
 of the rounds: the requests per second of both buckets, ``ratio`` of these, and ``cpu_ratio``, which is the
-same for the processor time of the server and depends less on other programs. Needs wrk.
+same for the server's CPU time and depends less on other programs. Needs wrk.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ DEFAULT = b"""<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptio
 
 
 def load(server: ServerProcess, bucket: str, method: str, body: bytes, seconds: float) -> tuple[float, float]:
-    """Requests per second, and per second of the server's processor time."""
+    """Requests per second, and per second of the server's CPU time."""
     assert server.process is not None
     signer = Presigner(server.url, FIRST.access_key, FIRST.secret_key)
     requests = [signer.request(method, f"{bucket}/{len(body)}/{n}") for n in range(KEYS)]

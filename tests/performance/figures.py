@@ -9,7 +9,7 @@ from statistics import median
 from load import Load
 
 LEAST_CPU = 0.03
-"""Minimum processor time for a result, in seconds, because the system counts hundredths."""
+"""Minimum CPU time for a result, in seconds, because the system counts hundredths."""
 LEAST_DOWNLOAD = 1_000_000
 """A server that sent fewer bytes has sent only headers."""
 PEERS = ("minio", "seaweedfs")
@@ -25,7 +25,7 @@ class Run:
     round: int
     load: Load
     server_cpu: float | None
-    """Processor time of the server and its children in seconds. ``None`` for servers on other machines."""
+    """CPU time of the server and its children in seconds. ``None`` for servers on other machines."""
     peak: int
     """Maximum resident memory of the server during the run, in bytes."""
     size: int | None = None
@@ -44,11 +44,11 @@ class Figure:
     unit: str
     """``/s`` and ``MB/s`` (more is better), or ``ms``, ``s`` and ``MiB`` (less is better)."""
     cpu: float | None = None
-    """Processor time of the server per request, in microseconds."""
+    """CPU time of the server per request, in microseconds."""
     busy: float | None = None
-    """Share of all processors that the server used."""
+    """Share of all CPU cores that the server used."""
     generator: float | None = None
-    """Share of all processors that the load generator used."""
+    """Share of all CPU cores that the load generator used."""
     errors: int = 0
     told: str = ""
     spread: tuple[float, float] | None = None

@@ -1,56 +1,57 @@
-"""The first paragraph of each report, by its name. It has no results, so that it is true for each run."""
+"""The first paragraph of each report, by its name. It states no results, so that it holds for every run."""
 
 INTRODUCTIONS = {
     "throughput": """\
-The table shows how many presigned requests each server answers in a second, for objects of 1 KB to 1 MB.
-Rows with one connection show the speed that a single client gets, and rows with 32 the limit of the server.
+The table shows how many presigned requests each server handles per second, for objects of 1 KB to 1 MB.
+Rows with one connection show what a single client sees, and rows with 32 show the server's capacity.
 A ratio above 1 means that BleepStore is faster.""",
     "sdk": """\
-The tables show the speed of requests as applications send them: signed by an SDK, with checksums, and also
-over HTTPS. The objects have 4 KiB and 1 MiB, and [large objects](large.md) have their own page.""",
+These requests are sent the way applications send them: signed by an SDK, with checksums, over HTTP or HTTPS.
+The objects are 4 KiB and 1 MiB. [Large objects](large.md) have their own page.""",
     "large": """\
-The first table shows how fast each server stores and sends objects of 10 MiB and 100 MB. A ratio above 1
-means that BleepStore is faster. The second table shows the limits of the machine, such as its disk and
-MD5.""",
+The first table shows how fast each server stores and serves objects of 10 MiB and 100 MB. A ratio above 1
+means that BleepStore is faster. The last table shows the machine's own limits, such as disk and MD5
+speed.""",
     "latency": """\
-The first table shows how long a small request waits as the number of clients grows. A ratio above 1 means
-that BleepStore answers sooner. The other tables have the rates, the longest waits and the memory of the same
-runs.""",
+The first table shows the latency of PUT, GET, LIST and DELETE as the number of clients grows. A ratio above 1
+means that BleepStore responds sooner. The other tables show the request rate, maximum latency and peak memory
+of the same runs.""",
     "multipart": """\
-The first table shows how fast one large object is uploaded in parts, and downloaded whole and in ranges.
-The second shows the memory that each server needs for that. A ratio above 1 means that BleepStore is faster
-or needs less.""",
+The first table shows how fast one large object is uploaded in parts, and then downloaded whole and in ranges.
+The second shows each server's peak memory. A ratio above 1 means that BleepStore is faster or uses less
+memory.""",
     "listing": """\
-The tables show how long one page of a listing takes, for flat keys, many prefixes and a deep tree. Rows for
-the start, middle and end of a bucket show whether the position matters. The other servers have fewer keys
-than BleepStore, because they are filled by uploads within a time limit.""",
+The tables show how long it takes to list one page, for flat keys, many prefixes and a deep tree. Rows for
+the start, middle and end of a bucket show whether the position matters. The other servers hold fewer keys
+than BleepStore, because they are filled by uploading for a limited time.""",
     "scale": """\
 The tables show how listings, GETs and PUTs change as the buckets of one server grow to ten million keys.
-Each column is a store of another size. The lines before the tables have the size of each database, and the
-time to start.""",
+Each column is a store of a different size. The notes above the tables give each store's database size and
+startup time.""",
     "disks": """\
-The first table shows what it costs to keep the files of a server on three disks instead of one. The others
-show how fast a drain empties a disk, and how much longer clients wait during it.""",
+The first table shows the cost of spreading a server's files over three disks instead of one. The others
+show how fast a drain empties a disk, and how much it slows down clients.""",
     "cluster": """\
-The first table shows the processor time that all nodes together need for one request. The second shows the
-time of the busiest node, which limits a cluster of separate machines: if it halves, they can serve
-twice as many requests. The nodes share one machine here, so the tables show no limits of disks or networks.
-`bleepstore:1` is a single server, and the numbers after `cluster` and `minio` count the nodes.""",
+The first table shows the CPU time per request, summed over all nodes. The second shows the CPU time of the
+busiest node, which is the bottleneck on separate machines: if it halves, the cluster can serve twice as many
+requests. The nodes share one machine here, so the tables do not reflect disk or network limits.
+`bleepstore:1` is a single server, and the number after `cluster` or `minio` is the number of nodes.""",
     "folders": """\
-The first table compares requests to a served folder with `rclone serve s3`; a ratio above 1 means that
-BleepStore is faster. Only BleepStore syncs each PUT to the disk. The second
-table shows how soon files are listed, and what the scans cost.""",
+The first table compares a served folder with `rclone serve s3`. A ratio above 1 means that BleepStore is
+faster. Only BleepStore syncs each PUT to disk. The second table shows how soon changed files appear in
+listings, and what the scans cost.""",
     "backups": """\
-The first table shows how many bytes a backup sends and how long it takes, for the first run, later runs and
-an unchanged store. The second shows how much longer clients wait during a backup.""",
+The first table shows how many bytes a backup uploads and how long it takes, for the first run, later runs and
+an unchanged store. Each run uploads all database pages that changed since the last full copy, its *base*, so
+runs grow until a new base is made. The second table shows how much a backup slows down clients.""",
     "snapshots": """\
-The tables show the time, memory and space that snapshots and forks need. They also show how much longer
-clients wait while a snapshot is made or removed, and whether other buckets become slower.""",
+The tables show the time, memory and disk space that snapshots and forks need. They also show how much
+creating or removing a snapshot slows down clients, and whether other buckets are affected.""",
     "startup": """\
-The table shows how soon each server answers after its start, and its memory when idle and under load.
-A ratio above 1 means that BleepStore needs less, and 47.7 MiB are 50 MB. BleepStore reads a YAML
-file here, and needs less memory without one. [Idle memory](memory.md) has figures in MB for each Python.""",
+The table shows each server's startup time, and its memory use when idle and under load. A ratio above 1 means
+that BleepStore needs less. BleepStore reads a YAML file here, and uses less memory without one.
+[Idle memory](memory.md) compares Python versions in MB (50 MB is 47.7 MiB).""",
     "small_reads": """\
-The table compares the processor time of small requests with that of an earlier commit. Each request is sent
-by an account and by an IAM user.""",
+The table compares the CPU time of small requests with an earlier commit. Each request is sent by an account
+and by an IAM user.""",
 }

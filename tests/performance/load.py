@@ -20,7 +20,7 @@ class Load:
     errors: int
     """Number of responses with status 400 or more, closed connections and timeouts."""
     generator_cpu: float
-    """Processor time of the generator in seconds."""
+    """CPU time of the generator in seconds."""
     latency: dict[str, float] = field(default_factory=dict)
     """Latency in milliseconds by percentile, and ``max``."""
     told: str = ""

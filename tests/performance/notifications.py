@@ -2,9 +2,8 @@
 """Measures what notifications cost a PUT, and the delay of a target while another one does not work.
 
     python tests/performance/notifications.py [--puts 5000] [--rounds 9] [--seconds 20] [--rate 200]
-    python tests/performance/notifications.py --listeners 100 [--seconds 20]
 
-It prints JSON. ``cpu_us`` is the processor time of the server for a PUT of 1 KB with 32 clients, in
+It prints JSON. ``cpu_us`` is the server's CPU time for a PUT of 1 KB with 32 clients, in
 microseconds. ``more_percent`` compares it with ``no_targets`` in the same round. Both are medians of rounds.
 
 - ``no_targets``: the server has no targets,
@@ -14,11 +13,6 @@ microseconds. ``more_percent`` compares it with ``no_targets`` in the same round
 
 ``delay_ms`` is the time from the reply to a PUT until its event arrives at a webhook, at ``--rate`` PUTs a
 second. As many PUTs go to a bucket whose target accepts connections and never answers. Needs wrk.
-
-With ``--listeners``, it measures clients that wait for events (ListenBucketNotification) while none happens.
-``cpu_percent`` is the server's share of one processor: without listeners, with all of them on one bucket, and
-with a bucket for each. The three servers run at the same time. ``delay_ms`` is the time from the reply to
-a PUT until a listener has its event.
 """
 
 from __future__ import annotations
@@ -26,7 +20,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import random
 import socket
 import sys
 import tempfile
@@ -45,7 +38,6 @@ from presigned import Presigner
 from processes import cpu_seconds
 
 from tests.faults.durability.event_consumer import Consumer
-from tests.features.from_minio.event_stream_client import EventStream
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
@@ -173,55 +165,13 @@ def measure_delay(consumer: TimedConsumer, dead: str, rate: float, seconds: floa
     return {name: round(delays[int(share * (len(delays) - 1))]) for name, share in shares.items()}
 
 
-def exact_cpu_seconds(server: ServerProcess) -> float:
-    """The ticks of ``cpu_seconds`` are too coarse for an idle server."""
-    assert server.process is not None
-    threads = Path(f"/proc/{server.process.pid}/task").iterdir()
-    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
-
-
-def delay_of_listener(server: ServerProcess, bucket: str, puts: int) -> dict[str, int]:
-    delays = []
-    with EventStream(server.url, bucket) as stream, S3Client(server.port) as client:
-        for _ in range(puts):
-            time.sleep(random.uniform(0, 0.1))  # not in step with the polls of the server
-            assert client.ask("PUT", f"/{bucket}/key", b"x").status == 200
-            begun = time.monotonic()
-            assert stream.keys(1) == ["key"]
-            delays.append(1000 * (time.monotonic() - begun))
-    return {"p50": round(median(delays)), "max": round(max(delays))}
-
-
-def measure_listeners(count: int, seconds: float) -> dict[str, Any]:
-    buckets = [f"bucket-{number}" for number in range(count)]
-    cases = {"no_listeners": [], "one_bucket": buckets[:1] * count, "own_buckets": buckets}
-    with ExitStack() as stack:
-        servers = {name: stack.enter_context(serving({}, dict.fromkeys(buckets))) for name in cases}
-        for name, watched in cases.items():
-            for bucket in watched:
-                assert stack.enter_context(EventStream(servers[name].url, bucket)).status == 200
-        time.sleep(seconds / 4)  # the work that follows a start ends
-        before = {name: exact_cpu_seconds(server) for name, server in servers.items()}
-        time.sleep(seconds)
-        used = {name: exact_cpu_seconds(server) - before[name] for name, server in servers.items()}
-        return {
-            "listeners": count,
-            "cpu_percent": {name: round(100 * cpu / seconds, 2) for name, cpu in used.items()},
-            "delay_ms": delay_of_listener(servers["own_buckets"], buckets[0], max(1, round(2 * seconds))),
-        }
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--puts", type=int, default=5000)
     parser.add_argument("--rounds", type=int, default=9)
     parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--rate", type=float, default=200)
-    parser.add_argument("--listeners", type=int, help="measure this number of idle listeners")
     options = parser.parse_args()
-    if options.listeners:
-        print(json.dumps(measure_listeners(options.listeners, options.seconds), indent=2))
-        return
     consumer = TimedConsumer()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         dead = f"http://127.0.0.1:{silent.getsockname()[1]}/"

@@ -1,4 +1,4 @@
-"""Reads the processor time, memory and disk reads of processes and their children from ``/proc``."""
+"""Reads the CPU time, memory and disk reads of processes and their children from ``/proc``."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def families(pids: Iterable[int]) -> list[int]:
 
 
 def cpu_seconds(pids: Iterable[int]) -> float:
-    """Processor time of these processes and their descendants, including ended children, in seconds."""
+    """CPU time of these processes and their descendants, including ended children, in seconds."""
     ticks = 0
     for member in families(pids):
         with contextlib.suppress(OSError):

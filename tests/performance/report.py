@@ -15,7 +15,7 @@ from plot import number_text, svg, value_text
 MIN_REQUESTS = 20
 """A result from fewer requests is marked."""
 SPREAD_NOTE = (
-    "Each cell has the throughput and the processor time of the server for one request or object. Both are "
+    "Each cell shows the throughput and the server's CPU time per request or object. Both are "
     "medians, with the lowest and the highest round in parentheses. *From disk* is the bytes that the server "
     "read from the disk, as a share of the bytes that it sent. The bold ratio is the throughput of the first "
     "server divided by this one."
@@ -23,7 +23,7 @@ SPREAD_NOTE = (
 
 
 def cell(figure: Figure | None, first: Figure | None) -> str:
-    """Value, processor time per request, and the result of the first server divided by this one."""
+    """Value, CPU time per request, and the result of the first server divided by this one."""
     if figure is None:
         return ""
     if not figure.value:
@@ -42,7 +42,7 @@ def cell(figure: Figure | None, first: Figure | None) -> str:
 
 
 def cell_with_count(figure: Figure | None, _first: Figure | None) -> str:
-    """Value, processor time per request, and the number of requests."""
+    """Value, CPU time per request, and the number of requests."""
     text = cell(figure, None)
     return f"{text} · {figure.requests:,} requests" if figure and figure.requests else text
 
@@ -56,7 +56,7 @@ def cell_with_warning(figure: Figure | None, first: Figure | None) -> str:
 
 
 def cell_with_spread(figure: Figure | None, first: Figure | None) -> str:
-    """Value and processor time with their lowest and highest rounds, the share from disk, and the ratio."""
+    """Value and CPU time with their lowest and highest rounds, the share from disk, and the ratio."""
     if figure is None or not figure.value or not figure.spread:
         return cell(figure, first)
     words = [f"{value_text(figure)} ({' to '.join(map(number_text, figure.spread))})"]
@@ -73,7 +73,7 @@ def cell_with_spread(figure: Figure | None, first: Figure | None) -> str:
 
 
 def latency_cell(figure: Figure | None, first: Figure | None) -> str:
-    """Percentiles in milliseconds, and the ratio of the p99 to that of the first server."""
+    """Percentiles in milliseconds, and the p99 ratio to the first server's."""
     if figure is None or not figure.latency:
         return ""
     if not figure.value:
@@ -148,7 +148,7 @@ def facts(bench: Bench) -> str:
     """The command, the machine, and the version, command line and durability of each server."""
     lines = [f"    {bench.command()}", ""]
     lines += [f"- {name}: {value}" for name, value in bench.facts().items()]
-    lines += ["", "| server | version | command | synced before a PUT is answered |", "|---|---|---|---|"]
+    lines += ["", "| server | version | command | synced before a PUT returns |", "|---|---|---|---|"]
     lines += [
         f"| {server.name} | {server.version()} | `{server.command_line()}` | {server.durability} |"
         for server in bench.servers

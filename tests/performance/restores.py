@@ -7,7 +7,7 @@ A store is OBJECTS:BYTES of random bytes, and its server is stopped. The target 
 disk of the store, and ``s3`` is another BleepStore on that disk. restic saves the same data directory to the
 same kind of target, with its default settings. ``make bench-restores`` installs it.
 
-The page cache is not emptied. Each duration includes a final ``sync``. The processor time is that of the
+The page cache is not emptied. Each duration includes a final ``sync``. The CPU time is that of the
 command, without the server of the target. ``--servers bleepstore@COMMIT`` measures an earlier commit.
 """
 

@@ -36,10 +36,10 @@ GET_ONCE = SdkRequest("GET, cold", "get-once")
 UNSIGNED_PUT = SdkRequest("PUT", "put", "unsigned")
 PUT_THEN_GET = SdkRequest("upload and download", "put-get", "unsigned")
 LEGEND = """\
-| in the name of a row | request | sent by |
+| row label | request | sent by |
 |---|---|---|
 | signed chunks | each 64 KiB of the body has a signature | minio-go over HTTP |
-| signed hash and CRC32 | headers have the SHA-256 and the CRC32 | boto3 and the AWS CLI over HTTP |
+| signed hash and CRC32 | headers carry the SHA-256 and the CRC32 | boto3 and the AWS CLI over HTTP |
 | signed chunks and trailing CRC32C | a signed checksum follows the chunks | minio-go with checksums, HTTP |
 | HTTPS and trailing CRC32 | a checksum follows the unsigned body | boto3 and the AWS CLI over HTTPS |
 | MIXED | 45 % GET, 30 % HEAD, 15 % PUT with signed chunks, 10 % DELETE | |"""

@@ -67,7 +67,7 @@ class Server(ABC):
     directory: Path
     """The directory of its data. All servers of a run use the same disk."""
     durability: str = "unknown"
-    """Which data is synced before a PUT is answered."""
+    """Which data is synced before a PUT returns."""
     access_key: str = FIRST.access_key
     secret_key: str = FIRST.secret_key
     url: str = ""

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Writes the front page of the benchmarks, and compares the results with the goals of the project.
+"""Compares benchmark results with the goals of the project.
 
     python tests/performance/summary.py [DIRECTORY]
 
-It reads the JSON files of the other programs in the directory and writes ``README.md`` there. It prints the
-goals.
+It reads the JSON files that the other programs wrote to the directory, and prints a line for each goal.
 """
 
 from __future__ import annotations
@@ -18,22 +17,21 @@ from pathlib import Path
 from bench import ROOT
 from figures import Figure, best_peer
 
-PROGRAMS = {
-    "throughput": "requests and megabytes per second, for 1 KB to 1 MB",
-    "sdk": "requests as SDKs send them, for 4 KiB and 1 MiB, also with HTTPS",
-    "large": "uploads and downloads of 10 MiB and 100 MB, with and without the page cache",
-    "latency": "percentiles with 1 to 1,000 clients",
-    "multipart": "upload and download of 1 GB",
-    "listing": "listings of up to a million keys",
-    "scale": "requests to stores with up to ten million keys",
-    "disks": "one disk and three, and the latency during a drain",
-    "cluster": "processor time of a request with one server, three nodes and six nodes",
-    "folders": "a served folder with up to 100,000 files, next to `rclone serve s3`",
-    "backups": "backups to a URL: bytes sent, memory, and the latency of clients",
-    "snapshots": "snapshots and forks: their duration, memory, and the latency of clients",
-    "startup": "time to start, and memory",
-}
-"""The programs, with a description of their results."""
+PROGRAMS = (
+    "throughput",
+    "sdk",
+    "large",
+    "latency",
+    "multipart",
+    "listing",
+    "scale",
+    "disks",
+    "cluster",
+    "folders",
+    "backups",
+    "snapshots",
+    "startup",
+)
 RATIOS = (
     ("GET 1 KB, 32 conn.", 3.0),
     ("PUT 1 KB, 32 conn.", 2.0),
@@ -92,9 +90,7 @@ class Found:
 
     def __init__(self, folder: Path, name: str) -> None:
         path = folder / f"{name}.json"
-        self.there = path.exists()
-        content = json.loads(path.read_text()) if self.there else {"figures": [], "servers": []}
-        self.content = content
+        content = json.loads(path.read_text()) if path.exists() else {"figures": [], "servers": []}
         self.figures = [Figure(**figure) for figure in content["figures"]]
         self.servers = [server["name"] for server in content["servers"]]
 
@@ -116,7 +112,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
             yield Goal(ours.case, f"at least {bound:g}x {REFERENCE}", f"{ratio:.2f}x", ratio >= bound)
     get = found["throughput"].get("GET 1 KB, 32 conn.")
     if get and get.cpu:
-        yield Goal(f"{get.case}; processor time", "under 150 µs", f"{get.cpu:.0f} µs", get.cpu < 150)
+        yield Goal(f"{get.case}; CPU time", "under 150 µs", f"{get.cpu:.0f} µs", get.cpu < 150)
     for program, case, _, limit in LARGE_RATIOS:
         ours, ceiling = found[program].get(case), found["large"].get(f"ceiling: {limit}", "ceiling")
         if ours and ceiling and ours.value:
@@ -152,9 +148,7 @@ def _sdk(part: Found) -> Iterator[Goal]:
         if ours.case.startswith("aws s3 cp"):
             if (minio := part.get(ours.case, "minio")) and minio.cpu:
                 ratio = (ours.cpu or 0.0) / minio.cpu
-                yield _goal(
-                    ours, "at most 1x the processor time of minio", f"{ratio:.2f}x", reached=ratio <= 1
-                )
+                yield _goal(ours, "at most 1x the CPU time of minio", f"{ratio:.2f}x", reached=ratio <= 1)
         elif peer := best_peer(part.figures, ours.case):
             yield from (_faster(ours, peer, bound) for size, bound in SDK_RATIOS.items() if size in ours.case)
 
@@ -181,7 +175,7 @@ def _large(part: Found, disk: Figure | None) -> Iterator[Goal]:
 def _upload(ours: Figure, minio: Figure, disk: Figure | None) -> Iterator[Goal]:
     if ours.cpu and minio.cpu:
         cost = ours.cpu / minio.cpu
-        yield _goal(ours, "at most 0.8x the processor time of minio", f"{cost:.2f}x", reached=cost <= 0.8)
+        yield _goal(ours, "at most 0.8x the CPU time of minio", f"{cost:.2f}x", reached=cost <= 0.8)
     ratio, share = ours.ahead(minio) or 0.0, ours.value / disk.value if disk else 0.0
     result = f"{ratio:.2f}x, {share:.0%} of the disk" if disk else f"{ratio:.2f}x"
     yield _goal(ours, "at least 1.2x minio or 90% of the disk", result, reached=ratio >= 1.2 or share >= 0.9)
@@ -194,8 +188,8 @@ def _direct_writes(part: Found) -> Iterator[Goal]:
         if first and first is not other and first.cpu and other.cpu:
             direct, cached = (first, other) if other.server.endswith("write_size=0") else (other, first)
             rate, cost = direct.value / cached.value, direct.cpu / cached.cpu
-            limit = "direct writes have 1.2x the rate or 0.8x the processor time of the page cache"
-            result = f"{rate:.2f}x the rate, {cost:.2f}x the processor time"
+            limit = "direct writes have 1.2x the rate or 0.8x the CPU time of the page cache"
+            result = f"{rate:.2f}x the rate, {cost:.2f}x the CPU time"
             yield _goal(direct, limit, result, reached=rate >= 1.2 or cost <= 0.8)
 
 
@@ -242,7 +236,7 @@ def _cluster(part: Found) -> Iterator[Goal]:
             continue
         if reference and reference.value:
             ratio = ours.value / reference.value
-            goal = f"at most {limit:g}x the processor time of {reference.server}"
+            goal = f"at most {limit:g}x the CPU time of {reference.server}"
             yield _goal(ours, goal, f"{ratio:.2f}x", reached=ratio <= limit)
 
 
@@ -279,45 +273,9 @@ def _snapshots(part: Found) -> Iterator[Goal]:
             )
 
 
-def page(found: dict[str, Found]) -> str:
-    """The text of README.md. It has no results, so that each figure is on one page."""
-    lines = [
-        "# Benchmarks",
-        "",
-        "All measured figures of the manual are in this folder. Each page names its command, its machine and",
-        "its commit. `-dirty` after a commit means that the checkout had uncommitted changes.",
-        "",
-        "## BleepStore and other servers",
-        "",
-        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-cluster`, `make bench-folders`, "
-        "`make bench-backups` and `make bench-snapshots` write these pages "
-        "([method](../../tests/performance/README.md#method)).",
-        "",
-        "| page | content | version and commit | processors | data |",
-        "|---|---|---|---|---|",
-        *(
-            f"| [{name}]({name}.md) | {PROGRAMS[name]} | {part.content['servers'][0]['version']} "
-            f"| {part.content['machine']['CPU']} | [JSON]({name}.json) |"
-            for name, part in found.items()
-            if part.there
-        ),
-        "",
-        "## Features and faults",
-        "",
-        "| page | content |",
-        "|---|---|",
-        "| [costs of features](features.md) | encryption, clusters, gateways, replication, jobs and others |",
-        "| [idle memory](memory.md) | an idle server on Python 3.11 to 3.15, and the limit of 50 MB |",
-        "| [fault tests](faults.md) | crashes, power failures, damaged data, and failures of nodes |",
-    ]
-    return "\n".join([*lines, ""])
-
-
 def main() -> None:
-    """Write the page, and print which goals the results reach."""
     folder = Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "docs/benchmarks"
     found = {name: Found(folder, name) for name in PROGRAMS}
-    (folder / "README.md").write_text(page(found))
     for goal in goals(found):
         print(f"{'reached' if goal.reached else 'MISSED ':7}  {goal.case}: {goal.result}, goal: {goal.limit}")
 

@@ -1,7 +1,7 @@
 """Tests the limits for the memory of one worker: when idle, during a large transfer, and when idle again.
 
 ``measure.py`` measures this with an object of 256 MiB. Durations are not tested, because other programs use
-the machine during a test run. The processor time that unused plugins for clouds add to the start is tested.
+the machine during a test run. The CPU time that unused plugins for clouds add to the start is tested.
 """
 
 import re
@@ -63,7 +63,7 @@ print(1000 * (time.process_time() - begun), re.search(r"VmRSS:\\s*(\\d+) kB", st
 
 
 def discovery(*disabled: str) -> tuple[float, float]:
-    """Processor time in ms and resident memory in kB of a process that has discovered its plugins."""
+    """CPU time in ms and resident memory in kB of a process that has discovered its plugins."""
     done = subprocess.run(
         [sys.executable, "-c", DISCOVERY, *disabled], capture_output=True, text=True, check=True, timeout=60
     )

@@ -74,8 +74,6 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
         for figure in figures:
             assert 0 < figure["latency"]["50"] <= figure["latency"]["95"] <= figure["latency"]["99"]
     summary_of(output)
-    is_in_manual = name != "small_reads"
-    assert (f"[{name}]({name}.md)" in (output / "README.md").read_text()) == is_in_manual
 
 
 def has_disk(folder: Path) -> bool:
@@ -124,7 +122,7 @@ def test_summary_compares_results_with_the_best_peer_and_limits(tmp_path: Path) 
         "reached  GET 4 KiB: 1.10x, goal: at least 1x minio",
         "MISSED   GET 1 MiB: 1.10x, goal: at least 1.2x seaweedfs",
         "MISSED   HEAD 1 MiB: 2.00x, 1 errors, goal: at least 1.2x minio",
-        "MISSED   aws s3 cp, 1 MiB: 1.40x, goal: at most 1x the processor time of minio",
+        "MISSED   aws s3 cp, 1 MiB: 1.40x, goal: at most 1x the CPU time of minio",
         "reached  resident, idle: 46.1 MB, goal: under 50 MB for bleepstore",
         "MISSED   resident, idle after the first large object: 51.4 MB, goal: under 50 MB for bleepstore",
         "reached  resident, idle after the load: 105 MB, goal: under 160 MB for bleepstore:2",
@@ -145,12 +143,12 @@ def test_summary_compares_large_objects_with_minio_the_disk_and_the_page_cache(t
     ]
     write_results(tmp_path / "large.json", [(*row[:3], "MB/s", row[3], 0) for row in results])
     assert summary_of(tmp_path) == [
-        "MISSED   PUT 10 MiB: 0.90x, goal: at most 0.8x the processor time of minio",
+        "MISSED   PUT 10 MiB: 0.90x, goal: at most 0.8x the CPU time of minio",
         "reached  PUT 10 MiB: 1.00x, 92% of the disk, goal: at least 1.2x minio or 90% of the disk",
         "MISSED   GET 10 MiB, cold: 0.90x, goal: at least 1x minio",
         "reached  MIXED 10 MiB: 1.10x, goal: at least 1x minio",
-        "reached  PUT 10 MiB: 1.15x the rate, 0.75x the processor time, "
-        "goal: direct writes have 1.2x the rate or 0.8x the processor time of the page cache",
+        "reached  PUT 10 MiB: 1.15x the rate, 0.75x the CPU time, "
+        "goal: direct writes have 1.2x the rate or 0.8x the CPU time of the page cache",
     ]
 
 
@@ -159,11 +157,6 @@ def output_of(program: str, *arguments: str) -> Any:
     done = subprocess.run(command, capture_output=True, text=True, timeout=600)
     assert done.returncode == 0, done.stderr[-4000:]
     return json.loads(done.stdout)
-
-
-def test_inventory_benchmark_finds_the_report_equal_to_a_listing() -> None:
-    result = output_of("inventory.py", "--keys", "1500", "--seconds", "0.1", "--rounds", "1")
-    assert (result["keys"], result["equal"]) == (1500, True)
 
 
 def test_restore_benchmark_times_small_objects_and_files() -> None:
@@ -180,60 +173,11 @@ def test_notification_benchmark_reports_costs_and_delays() -> None:
     assert set(result["delay_ms"]) == {"p50", "p99", "max"}
 
 
-def test_listener_benchmark_reports_idle_costs_and_delays() -> None:
-    result = output_of("notifications.py", "--listeners", "2", "--seconds", "0.2")
-    assert result["cpu_percent"].keys() == {"no_listeners", "one_bucket", "own_buckets"}
-
-
 def test_encryption_benchmark_compares_both_buckets() -> None:
     result = output_of("encryption.py", "--rounds", "1", "--seconds", "1", "--only", "GET 1 KB")
     assert result["GET 1 KB"]["encrypted"] > 0
 
 
-def test_job_benchmark_tags_all_keys() -> None:
-    result = output_of("batch_jobs.py", "--keys", "600", "--kills", "1", "--seconds", "0.1")
-    assert result["tagged"] == 600
-
-
-def test_background_benchmark_reports_rates_and_latencies() -> None:
-    result = output_of("background_work.py", "--keys", "300", "--seconds", "0.1")
-    assert result["job"]["p99_ms"]["PUT"] > 0
-    assert result["catch_up"]["per_s"].keys() == {"without_client", "with_client"}
-
-
-def test_garbage_benchmark_waits_until_the_files_are_freed() -> None:
-    sizes = ("--objects", "1", "--megabytes", "20", "--rounds", "1", "--seconds", "0.1")
-    result = output_of("large_garbage.py", *sizes)
-    assert result["during"].keys() == {*result["before"], "freed_s"}
-
-
-def test_user_benchmark_reports_each_number_of_users() -> None:
-    result = output_of("many_users.py", "--users", "1", "20", "--gets", "50", "--rounds", "1")
-    assert result.keys() == {"1", "20"}
-
-
-def test_user_benchmark_reports_the_start_and_the_listing() -> None:
-    result = output_of("many_users.py", "--configured", "3", "--rounds", "1")
-    assert min(result["start"]["s"], result["user_list"]["s"]) > 0
-
-
-def test_repair_benchmark_fetches_the_share_of_a_node() -> None:
-    assert 600 < output_of("repair_scans.py", "--rows", "1000")["fetched"] < 750
-
-
-def test_session_benchmark_reports_each_request_and_signer() -> None:
-    result = output_of("session_cost.py", "--requests", "64", "--rounds", "1")
-    assert len(result) == 18
-    assert result["GET, user, session with a policy"]["cpu_us"] > 0
-
-
-def test_replication_metrics_benchmark_queues_all_keys() -> None:
-    result = output_of("replication_metrics.py", "--keys", "1500", "--seconds", "1")
-    assert (result["queued"], result["counts"]) == (1500, 1)
-
-
-def test_replication_benchmark_reports_rates_and_memory() -> None:
-    sizes = ("--small", "64", "--large", "1", "--keys", "500", "--seconds", "0.1")
-    result = output_of("replication.py", "--only", "catch_up", "backlog", *sizes)
-    assert result["catch_up"]["bleepstore"]["versions_per_s"]["replication"] > 0
-    assert result["backlog"]["memory_mb"]["peak"] > 0
+def test_replication_benchmark_reports_the_rate_after_an_outage() -> None:
+    result = output_of("replication.py", "--small", "64", "--large", "1")
+    assert result["bleepstore"]["versions_per_s"]["replication"] > 0

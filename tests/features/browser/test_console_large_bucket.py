@@ -1,4 +1,4 @@
-"""The size of a bucket does not delay its pages. ``tests/performance/console_folder.py`` measures them."""
+"""The size of a bucket does not delay its pages."""
 
 import shutil
 from pathlib import Path

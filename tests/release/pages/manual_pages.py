@@ -38,7 +38,7 @@ TESTED_ELSEWHERE = {
     "docs/from-minio/move-the-data.md": "tests/release/pages/test_replacing_minio.py",
     "docs/extend/write-a-plugin.md": "tests/release/pages/test_plugin_page.py",
     "docs/testing": "tests/release/pages/test_testing_pages.py",
-    "docs/benchmarks": "tests/performance/summary.py",
+    "docs/benchmarks": "tests/performance/test_programs.py",
 }
 """Pages and folders whose code another test runs, or that a program writes."""
 _PART = re.compile(
