@@ -76,7 +76,7 @@ def test_variables_alone_configure_backups(capsys, monkeypatch):
         ("k", None, 0o444, "others can read or change it (mode 444)"),  # as Docker mounts a secret
         ("folder/k", None, 0o600, "Is a directory"),
         ("data/k", None, 0o600, "is in the data directory"),
-        ("target/k", None, 0o600, "is in their target"),
+        ("target/k", None, 0o600, "is inside the target"),
     ],
 )
 def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, mode, message):

@@ -102,8 +102,8 @@ REFUSALS = {
     "mnt/second/tmp": "is inside the disk",
     "data/objects/tmp": "is inside the disk",
     "unmounted": "is listed, but its disk is not mounted",
-    "new disk": "fstab names a disk .* not mounted",
-    "new disk/sub": "fstab names a disk .* not mounted",
+    "new disk": "fstab lists a disk .* not mounted",
+    "new disk/sub": "fstab lists a disk .* not mounted",
 }
 
 
@@ -140,7 +140,7 @@ def test_add_on_node_accepts_its_forgotten_disk(root, second, tmp_path):
 
 def test_forget_of_disk_that_came_back_changes_nothing(root, second):
     disks = read_list(root)
-    with pytest.raises(BackendFailed, match="has come back"):
+    with pytest.raises(BackendFailed, match="came back"):
         forget_missing(root, [disks[1].id], disks, [disks[1].id])
     assert read_list(root) == disks
 
@@ -180,7 +180,7 @@ def test_add_without_list_and_record_takes_only_a_marked_disk(root, second, tmp_
     disks = read_list(root)
     for name in ("disks.json", "disks-known.json"):
         (root / name).unlink()
-    with pytest.raises(BackendFailed, match="first add each further disk"):
+    with pytest.raises(BackendFailed, match="first add each additional disk"):
         add_disk(root, folder(tmp_path / "new"))
     assert carry_out_addition(root, second, is_node=True).rebuilt == "from the mark"
     assert read_list(root) == disks

@@ -207,7 +207,7 @@ async def test_second_backup_brings_what_is_new_and_drops_what_was_deleted(store
     assert await backup("--keep-days", "0") == 0
     summary, removed, *_ = capsys.readouterr().out.splitlines()
     assert summary.endswith("backup: 2 objects, 20 B; 1 new file")
-    assert removed.endswith("deleted or replaced them: 1 object, 10 B.")
+    assert removed.endswith("deleted or replaced in the store: 1 object, 10 B.")
     assert blobs(tmp_path / "backup") == {kept.name, new.name}
     assert not old.exists()
     assert (await store.backed_up_at())[0] > first
@@ -254,7 +254,7 @@ async def test_restore_names_the_users_and_active_keys_that_it_brings_back(store
     capsys.readouterr()
     assert await restore() == 0
     _, _, _, key_file, sessions, head, *lines, warning, last = capsys.readouterr().out.splitlines()
-    assert "Users cannot sign until" in key_file
+    assert "Users cannot authenticate until" in key_file
     assert "All sessions have ended" in sessions
     assert "Secret keys that were replaced after the backup are valid again" in warning
     assert "users and active access keys" in head
@@ -320,7 +320,7 @@ async def test_damaged_bytes_in_the_database_are_found_by_verify(store, backup, 
         database.execute("UPDATE inline SET crc = crc + 1")
         database.commit()
     assert await backup("--verify") == 1
-    assert f"{BUCKET}/small: the inline bytes" in capsys.readouterr().out
+    assert f"{BUCKET}/small: the inline data" in capsys.readouterr().out
 
 
 async def test_object_whose_blob_is_missing_is_told_and_the_rest_is_backed_up(
@@ -342,7 +342,7 @@ async def test_store_that_has_lost_its_database_gets_it_back(store, backup, tmp_
     line = ["restore", str(store.data), str(tmp_path / "backup")]
     (store.data / "metadata.db-wal").write_bytes(b"changes")
     assert await asyncio.to_thread(main, line) == 2
-    assert "metadata.db-wal: is of a database that is gone" in capsys.readouterr().err
+    assert "metadata.db-wal: is left over from a database that no longer exists" in capsys.readouterr().err
     (store.data / "metadata.db-wal").rename(tmp_path / "away")
     assert await asyncio.to_thread(main, line) == 0
     async with Store(store.data) as restored:
@@ -356,13 +356,13 @@ async def test_folders_with_other_things_are_refused(store, backup, restore, tmp
     (tmp_path / "backup" / "notes").touch()
     assert (await backup(), await restore()) == (2, 2)
     error = capsys.readouterr().err
-    assert "holds other things than a backup" in error
+    assert "holds other files and is not a backup" in error
     assert "holds no finished backup" in error
     (tmp_path / "backup" / "notes").unlink()
     assert await backup() == 0
     assert await restore() == 0
     assert await restore() == 2
-    assert "there is a store already" in capsys.readouterr().err
+    assert "a store already exists" in capsys.readouterr().err
     async with Store(tmp_path / "other") as other:
         line = ["backup", str(other.data), str(tmp_path / "backup")]
         assert await asyncio.to_thread(main, line) == 2
@@ -401,7 +401,7 @@ async def test_backup_that_others_have_tampered_with_is_no_way_out_of_the_store(
         maintain_checksums(database)
         database.execute("UPDATE current SET blob = '/etc/passwd' WHERE key = CAST('link' AS BLOB)")
     assert await restore() == 2
-    assert "tampered with: it names the file /etc/passwd" in capsys.readouterr().err
+    assert "tampered with: it refers to the file /etc/passwd" in capsys.readouterr().err
 
 
 async def test_first_backup_verifies_without_the_option(store, backup, capsys):
@@ -417,7 +417,9 @@ async def test_later_backup_reports_a_file_that_the_store_has_lost(store, backup
     file.unlink()
     assert await backup() == 1
     output = capsys.readouterr()
-    assert f"{BUCKET}/lost: blob {file.name} is lost in the store, and intact in the backup" in output.out
+    assert (
+        f"{BUCKET}/lost: blob {file.name} is missing from the store, but intact in the backup" in output.out
+    )
     assert f" restore {store.data} {folder} --missing`" in output.err
     assert [problem.subject for problem in store.services.problems.recorded()] == [f"{BUCKET}/lost"]
     assert await asyncio.to_thread(main, ["restore", str(store.data), str(folder), "--missing"]) == 0

@@ -241,9 +241,9 @@ def test_backup_with_a_trigger_is_refused_and_can_be_salvaged(blob, run):
 def test_schema_objects_of_an_operator_are_left_out_with_a_message(blob, run):
     change("data/metadata.db", "CREATE VIEW sizes AS SELECT 1; CREATE INDEX by_size ON current (size)")
     code, output = run("backup")
-    assert (code, "The backup leaves out the view sizes" in output) == (0, True), output
+    assert (code, "The backup omits the view sizes" in output) == (0, True), output
     code, output = run("restore")
-    assert (code, "The new store leaves out the index by_size" in output) == (0, True), output
+    assert (code, "The new store omits the index by_size" in output) == (0, True), output
 
 
 def test_backup_of_a_changed_table_is_refused(blob, run):
@@ -257,7 +257,7 @@ def test_backup_of_a_changed_table_is_refused(blob, run):
 def test_restore_reports_a_row_that_no_file_can_have(blob, run, value):
     change("saved/metadata.db", f"UPDATE current SET {value}")
     code, output = run("restore new saved --verify")
-    assert (code, "is not the name of a blob" in output or "invalid size" in output) == (1, True), output
+    assert (code, "is not a valid blob name" in output or "invalid size" in output) == (1, True), output
 
 
 def test_deeply_nested_notes_count_as_empty(tmp_path):

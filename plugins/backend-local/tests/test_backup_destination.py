@@ -41,7 +41,7 @@ def test_local_name_is_accepted(text):
 def test_mount_point_of_fstab_is_refused_while_it_is_not_mounted(tmp_path, monkeypatch):
     (tmp_path / "fstab").write_text(f"LABEL=backup {tmp_path}/usb ext4 nofail 0 2\n")
     monkeypatch.setattr(mount_points, "FSTAB", tmp_path / "fstab")
-    with pytest.raises(CommandFailed, match="is not mounted: mount the disk, or give --allow-unmounted"):
+    with pytest.raises(CommandFailed, match="is not mounted: mount the disk, or pass --allow-unmounted"):
         check_mounted(tmp_path / "usb/daily", ON_ROOT, ())
     check_mounted(tmp_path / "other", ON_ROOT, ())
 
@@ -55,7 +55,7 @@ def test_empty_folder_is_refused_if_its_last_backup_went_to_a_mounted_disk(tmp_p
     (usb / ".DS_Store").touch()
     runs = [went(usb / "monday", usb, "other"), went(tmp_path / "local", "/", "root")]
     for folder in (usb, usb / "monday", usb / "tuesday"):
-        with pytest.raises(CommandFailed, match=f"on the root file system.*was mounted at {usb}"):
+        with pytest.raises(CommandFailed, match=f"on the root file system.*disk mounted at {usb}"):
             check_mounted(folder, ON_ROOT, runs)
         check_mounted(folder, Destination("other", str(usb), same_disk=False), runs)  # a rotated disk
     check_mounted(tmp_path / "new", ON_ROOT, runs)

@@ -90,5 +90,5 @@ async def test_key_is_chosen_by_its_fingerprint():
 
 
 async def test_later_format_is_named():
-    with pytest.raises(LaterFormat, match="has the format 2, but this release reads 1"):
+    with pytest.raises(LaterFormat, match="has format 2, but this release reads 1"):
         await decrypt(b"BSB\2" + (await encrypt(b"abc"))[4:])

@@ -40,5 +40,5 @@ async def test_late_span_is_read_from_its_own_block():
 
 
 async def test_span_behind_the_end_of_a_short_file_is_damage():
-    with pytest.raises(Damaged, match="cut short"):
+    with pytest.raises(Damaged, match="truncated"):
         await read(await saved(DATA[:1000]), FAR, 1)

@@ -20,11 +20,11 @@ async def test_delete_with_invalid_name_removes_nothing(storage, name, tmp_path)
 
 async def test_read_with_invalid_name_finds_no_blob(storage, name):
     for read in (storage.open, storage.verify):
-        with pytest.raises(BlobMissing, match="is not the name of a blob"):
+        with pytest.raises(BlobMissing, match="is not a valid blob name"):
             await read(Blob(name=name, size=4))
     assert await storage.read_label(name) is None
 
 
 async def test_write_with_invalid_name_is_refused(storage, name):
-    with pytest.raises(BackendFailed, match="is not the name of a blob"):
+    with pytest.raises(BackendFailed, match="is not a valid blob name"):
         await storage.stage(name)

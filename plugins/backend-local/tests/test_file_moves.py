@@ -357,7 +357,7 @@ async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, st
     monkeypatch.setattr(disk, "disk_timeout", 0.01)
     monkeypatch.setattr(disk.remover, "wait_until_freed", freed.wait)
     task = store.start()
-    await async_wait_for(lambda: "not free yet" in store.progress.waiting)
+    await async_wait_for(lambda: "not been freed yet" in store.progress.waiting)
     assert store.state == "draining"
     freed.set()
     await task

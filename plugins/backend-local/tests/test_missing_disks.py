@@ -161,10 +161,10 @@ async def test_read_that_hangs_in_mid_stream_fails_and_the_disk_returns(storage,
     blob, other = await put_on(second), await put_on(storage)
     reader = await storage.open(blob)
     reading = gate(os, "pread")
-    with pytest.raises(DiskUnavailable, match="does not answer"):
+    with pytest.raises(DiskUnavailable, match="does not respond"):
         [piece async for piece in reader]
     await reader.close()
-    assert (await storage.disks())[1].fault == "does not answer"
+    assert (await storage.disks())[1].fault == "does not respond"
     with pytest.raises(DiskUnavailable):
         await storage.delete(other.name)
     assert not storage.path(other.name).exists()
@@ -174,7 +174,7 @@ async def test_read_that_hangs_in_mid_stream_fails_and_the_disk_returns(storage,
     assert not open_files(second.root)
     assert await read(blob) == DATA
     assert [line.removeprefix(f"the disk {second.root} ") for line in caplog.messages][:2] == [
-        "does not answer: it counts as missing",
+        "does not respond: treating it as missing",
         "is in use again",
     ]
 
@@ -200,7 +200,7 @@ async def test_disk_that_hangs_delays_no_read_of_another(second, third, read, ga
 async def test_disks_answers_before_the_timeout(storage, second, gate, monkeypatch):
     monkeypatch.setattr(disk_probe, "FIRST_PATIENCE", 0.01)
     gate(second, "check_mark")
-    assert (await storage.disks())[1].fault == "does not answer"
+    assert (await storage.disks())[1].fault == "does not respond"
     assert not second.fault
 
 
@@ -210,14 +210,14 @@ async def test_write_that_hangs_fails_and_is_removed_when_it_ends(storage, secon
     await async_wait_for(lambda: not in_flight())
     writing = gate(staging, "write_all")
     staged = LocalStaged(second, secrets.token_hex(16))
-    with pytest.raises(DiskUnavailable, match="does not answer writes"):
+    with pytest.raises(DiskUnavailable, match="does not respond to writes"):
         await staged.publish_whole(DATA, lambda: None)
     await staged.discard()
     assert in_flight() == [staged.name]
     assert await read(blob) == DATA
     await storage.delete(secrets.token_hex(16))
     status = (await storage.disks())[1]
-    assert (status.fault, status.write_fault) == ("", "does not answer writes")
+    assert (status.fault, status.write_fault) == ("", "does not respond to writes")
     writing.opened.set()
     await async_wait_for(lambda: not second.write_fault)
     assert in_flight() == []

@@ -55,12 +55,12 @@ def test_arguments_name_the_store_or_get_the_right_form(aging):
         assert "1 backup" in aging.command("backups", *words, *key)[0]
     aging.command("backup", aging.data, aging.folder / "plain")
     for words, message in {
-        (): "name the URL",
+        (): "specify the backup URL",
         (aging.target,): f"as a URL: {aging.url}",
         (aging.folder / "plain",): "is a backup in a plain folder",
         ("xyzzy", aging.url): "xyzzy: is neither a URL",
         ("https://a:hush@example.com/b",): "expected one URL",
-        ("remove", aging.url): "must be the number of a backup",
+        ("remove", aging.url): "must be a backup number",
         ("remove", aging.url, 2): "has no backup 2",
         ("remove", aging.url, 1, "5-9"): "has no backup 5-9",
         ("check", aging.url, "--number", 2): "has no backup 2",
@@ -119,7 +119,7 @@ def test_check_says_whether_the_keys_fit(aging):
     server.iam.create_access_key(UserName="kim")
     server.stop()
     aging.back_up()
-    assert aging.run("backups", "check").count(", which fits.") == 2
+    assert aging.run("backups", "check").count(", which matches its data.") == 2
     aging.section["include_keys"] = False
     aging.back_up()
     assert aging.run("backups", "check").count(", which the backup lacks.") == 2
@@ -131,7 +131,7 @@ def test_remove_needs_the_key_and_consent_also_for_an_unreadable_backup(aging, m
     change(aging.point(1), 60)
     other = ("--key-file", key_file(aging.folder / "other.key"))
     for words in (("remove", 1, "--yes"), ("list",), ("check",)):
-        assert "another key" in aging.run("backups", *words, *other, status=2)
+        assert "a different key" in aging.run("backups", *words, *other, status=2)
     monkeypatch.setattr("sys.stdin", io.StringIO("no\nyes\n"))
     assert "add --yes to remove the unreadable backup 1" in aging.run("backups", "remove", 1, status=2)
     monkeypatch.setattr("bleepstore.terminal.can_ask", lambda: True)

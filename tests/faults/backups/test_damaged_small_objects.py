@@ -39,11 +39,11 @@ def test_restore_names_the_last_intact_backup_and_its_command_mends_the_object(a
     new = aging.folder / "new data"
     output, _ = aging.command("restore", new, aging.url, "--key-file", aging.key, status=1)
     assert "1 object of backup 3 cannot be read" in output
-    assert "photos/small: backup 2 is the last one that has it intact" in output
+    assert "photos/small: backup 2 has the most recent intact copy" in output
     (problem,) = Problems(new).recorded("damaged-object")
     assert f"{aging.url} --key-file {aging.key} --missing" in problem.remedy
     assert level(new) < 20
-    assert "1 small object mended" in aging.command(*printed(output, "--missing"))[0]
+    assert "1 small object repaired" in aging.command(*printed(output, "--missing"))[0]
     assert (Problems(new).recorded("damaged-object"), level(new)) == ([], 20)
     assert aging.objects(new).items() >= FILES.items()
 
@@ -78,7 +78,7 @@ def test_earlier_state_of_a_folder_mends_what_its_restore_names(aging):
     damage(plain)
     next(plain.glob("objects/blobs/*/*")).unlink()
     output, _ = aging.command("restore", new, plain, status=1)
-    assert f"photos/small: {state} is the last one that has it intact" in output
+    assert f"photos/small: {state} has the most recent intact copy" in output
     assert len(Problems(new).recorded("damaged-object")) == 2
     aging.command(*printed(output, "--missing"))
     assert (aging.objects(new), Problems(new).recorded("damaged-object")) == (FILES, [])
@@ -121,7 +121,7 @@ def test_printed_remedy_mends_shared_locked_and_encrypted_objects_while_the_serv
         server.start()
         with refused(500, "InternalError"):
             server.read("photos", "a")
-        assert "mended" in run(*printed(wait_for_problem(server, "damaged-object")["remedy"], "--missing"))
+        assert "repaired" in run(*printed(wait_for_problem(server, "damaged-object")["remedy"], "--missing"))
         assert [server.read("photos", key) for key in ("a", "copy", "parts")] == [body] * 3
         wait_until_resolved(server, "damaged-object")
     finally:

@@ -42,7 +42,9 @@ def test_copy_of_a_folder_is_restored_and_continued(service, store, has_marker):
 @each_kind
 def test_place_with_other_files_is_refused(service, store):
     service.put(service.receive(store).url, "letters/one", b"text")
-    assert "holds other files, such as 'letters'. Backups need a place" in store.back_up(status=2)
+    assert "holds other files, such as 'letters'. Backups need a dedicated location" in store.back_up(
+        status=2
+    )
     assert "holds no backups. Check the URL" in store.run("restore", "new", store.url, status=2)
     assert service.files(store.url) == {"letters/one": b"text"}
 
@@ -52,7 +54,7 @@ def test_place_of_a_gateway_is_refused(service, store):
     marker = b'{"store": "abc", "version": 1}' if service.root.startswith("s3:") else b"abc 1\n"
     service.put(service.receive(store).url, MARKER, marker)
     for output in (store.back_up(status=2), store.run("restore", "new", store.url, status=2)):
-        assert "holds no backups, but the objects of a store (abc): use another" in output
+        assert "holds the objects of a store (abc), not backups: use another" in output
     assert service.files(store.url) == {MARKER: marker}
 
 

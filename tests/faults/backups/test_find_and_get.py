@@ -43,12 +43,12 @@ def test_deleted_file_is_found_and_is_back_after_one_command(served, monkeypatch
         (5, 1, False),
     ]
     assert (summary["states"], summary["searched"]) == (2, 3)
-    assert "1 object (68.4 KiB) brought back, from backup 2" in served.get("2026/tax.pdf")
+    assert "1 object (68.4 KiB) restored, from backup 2" in served.get("2026/tax.pdf")
     named = {"Bucket": served.bucket, "Key": "2026/tax.pdf"}
     assert served.s3.head_object(**named).items() >= (headers | {"StorageClass": "STANDARD_IA"}).items()
     assert served.s3.get_object_tagging(**named)["TagSet"] == [{"Key": "kind", "Value": "tax"}]
     assert "1 already in the store" in served.get("2026/tax.pdf")
-    assert "give --overwrite" in served.get("2026/tax.pdf", "--number", 1, status=1)
+    assert "pass --overwrite" in served.get("2026/tax.pdf", "--number", 1, status=1)
     assert served.objects()["2026/tax.pdf"] == blob_of("tax")
     served.get("2026/tax.pdf", "--number", 1, "--overwrite")
     assert served.objects()["2026/tax.pdf"] == b"draft"
@@ -118,8 +118,8 @@ def test_folder_comes_from_the_newest_backup_with_a_key_that_the_store_lacks(ser
     served.put({"d/edited": b"new"})
     served.back_up()
     output = served.get("d", status=1)
-    assert "1 object (1 B) brought back, 1 already in the store, 1 not brought back, from backup 2" in output
-    assert "give --overwrite, which uses backup 3" in output
+    assert "1 object (1 B) restored, 1 already in the store, 1 not restored, from backup 2" in output
+    assert "pass --overwrite, which uses backup 3" in output
     assert "Earlier backups may have more" in output
     assert served.objects() == {"d/second": b"2", "d/edited": b"new", "d/kept": b"kept"}
     assert served.lines("get", "d/", status=1)[-1]["number"] == 1
@@ -132,7 +132,7 @@ def test_folder_comes_from_the_newest_backup_with_a_key_that_the_store_lacks(ser
 
 def older_backups(output):
     """The counts of further and of different keys, by the number that the output advises."""
-    notes = re.findall(r"has (\d+) further keys? and (\d+) different keys?: .* --number (\d+)", output)
+    notes = re.findall(r"has (\d+) additional keys? and (\d+) different keys?: .* --number (\d+)", output)
     return {int(number): (int(further), int(different)) for further, different, number in notes}
 
 
@@ -226,7 +226,7 @@ def test_unreadable_backup_is_never_skipped_silently(served):
     served.delete("a")
     served.back_up()
     change(served.point(2))
-    assert "give --number 1" in served.get("a", status=2)
+    assert "pass --number 1" in served.get("a", status=2)
     assert not served.objects()
     state, finding, _ = served.lines("find", "a", status=1)
     assert (state["number"], finding["kind"]) == (1, "unreadable")
@@ -243,7 +243,7 @@ def test_damaged_copy_is_named_with_the_backup_of_an_earlier_state(served):
     served.delete("a")
     (blob,) = {*served.target.glob("blobs/*/*")} - before
     change(blob)
-    assert "Backup 1 has an earlier state: give --number 1" in served.get("a", status=1)
+    assert "Backup 1 has an earlier state: pass --number 1" in served.get("a", status=1)
     assert not served.objects()
 
 
@@ -253,7 +253,7 @@ def test_damaged_object_is_replaced_by_the_same_state_of_an_earlier_backup(aging
     aging.later(1, status=1)
     assert re.search(r" 1  .* photos|  1  .*small", aging.run("backups", "find", "s3://photos/small"))
     output = aging.run("backups", "get", "s3://photos/small", aging.data, "--overwrite")
-    assert "small is damaged in backup 2, and intact in 1" in output
+    assert "small is damaged in backup 2, but intact in 1" in output
     assert aging.objects(aging.data).items() >= FILES.items()
 
 
@@ -280,8 +280,8 @@ def test_arguments_are_told_apart_by_their_form(aging):
     aging.back_up()
     for words in (("s3://photos/s",), ("photos/s", aging.url), (aging.data, "s3://photos/s", aging.url)):
         assert "small" in aging.run("backups", "find", *words)
-    assert "name the objects" in aging.run("backups", "get", aging.url, status=2)
-    assert "names a snapshot" in aging.run("backups", "get", "s3://photos@monday/a", status=2)
+    assert "specify the objects" in aging.run("backups", "get", aging.url, status=2)
+    assert "is a snapshot" in aging.run("backups", "get", "s3://photos@monday/a", status=2)
     assert "1,024 bytes" in aging.run("backups", "find", f"s3://photos/{'x' * 1025}", aging.url, status=2)
     assert "there is no store" in aging.run("backups", "get", "s3://photos/small", status=2)
 

@@ -49,7 +49,7 @@ def test_plain_backup_is_named_and_not_changed(store):
     environ = {"BLEEPSTORE_BACKUP_TO": store.url, "BLEEPSTORE_BACKUP_KEY_FILE": str(store.key)}
     checked = run("config", "check", environ=environ, status=2)
     for output in (store.back_up(status=2), with_key, without_key, checked):
-        assert "is a backup in a plain folder: name it without file://" in output
+        assert "is a backup in a plain folder: specify it without file://" in output
     assert files_in(store.target) == before
 
 

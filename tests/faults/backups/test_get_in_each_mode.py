@@ -100,7 +100,7 @@ def test_backup_of_a_served_folder_is_searched_and_has_no_data(server, tmp_path)
     server.settings = {"storage": {"backend": "files", "files": {"path": str(folder)}}}
     served = lost_object(server.start(), tmp_path)
     assert served.lines("find", "a")[0]["size"] == 70_000
-    assert "cannot bring a file back" in served.run("backups", "find", served.bucket, served.url)
+    assert "no files can be restored" in served.run("backups", "find", served.bucket, served.url)
     assert "only the metadata" in served.get("a", status=1)
 
 

@@ -52,7 +52,7 @@ def test_keys_of_a_folder_stay_inside_the_directory(served, here):
     files = {name: name.encode() for name in names} | {"../": b"", "zero": b""}
     served.put({f"d/{name}": content for name, content in files.items()} | {"d/": b"", "d/empty/": b""})
     served.back_up()
-    assert "The file of d/../up is" in served.get("d", "--to", "./out")
+    assert "The file for d/../up is" in served.get("d", "--to", "./out")
     assert [*here.iterdir()] == [here / "out"]
     assert {key_of(name.split("/")): content for name, content in contents(here / "out").items()} == files
     assert (here / "out/empty").is_dir()
@@ -69,8 +69,8 @@ def test_different_file_is_replaced_only_with_overwrite(served, here, monkeypatc
     other.write_bytes(b"junk")
     other.chmod(0o600)
     output = served.get("", "--to", "./", status=1)
-    assert "give --overwrite, which uses backup 1" in output
-    assert "1 already there, 1 not brought back" in output
+    assert "pass --overwrite, which uses backup 1" in output
+    assert "1 already there, 1 not restored" in output
     assert other.read_bytes() == b"junk"
     served.get("", "--to", "./", "--overwrite")
     assert contents(here) == {"same": b"good", "other": b"good"}
@@ -87,7 +87,7 @@ def test_folder_comes_from_the_newest_backup_and_older_ones_are_named(served, he
     served.back_up()
     output = served.get("d/", "--to", "./")
     assert contents(here) == {"a": b"new"}
-    assert "1 further key and 1 different key: to use it, give --number 1" in output
+    assert "1 additional key and 1 different key: to use it, pass --number 1" in output
 
 
 def test_keys_and_configuration_in_use_are_not_replaced(served, here):
@@ -130,7 +130,7 @@ def test_links_stores_and_backups_are_not_written(aging, here):
     os.mkfifo(aging.folder / "pipe")
     words = ("backups", "get", "s3://odd", "--overwrite", "--to")
     for directory in ((aging.data,), ()):
-        assert "5 not brought back" in aging.run(*words, aging.folder, *directory, status=1)
+        assert "5 not restored" in aging.run(*words, aging.folder, *directory, status=1)
     for folder in (aging.data, aging.target):
         assert re.search("bleepstore: --to: .* outside", aging.run(*words, folder / "new", status=2))
         assert not (folder / "new").exists()

@@ -44,7 +44,7 @@ def test_get_refuses_another_owner_and_replaces_no_write_of_the_same_moment(serv
     other.create_bucket(Bucket=foreign)
     served.put({"a": b"secret"})
     lose(served, "a")
-    assert "another owner" in served.get("a", "--to", f"s3://{foreign}/a", status=2)
+    assert "a different owner" in served.get("a", "--to", f"s3://{foreign}/a", status=2)
 
     def change_owner():
         served.delete("a")
@@ -58,7 +58,7 @@ def test_get_refuses_another_owner_and_replaces_no_write_of_the_same_moment(serv
     with monkeypatch.context() as patch:
         before_commit(patch, change_owner)
         assert "was deleted during the copy" in served.get("a", "--overwrite", status=2)
-    assert "another owner" in served.get("a", "--overwrite", status=2)
+    assert "a different owner" in served.get("a", "--overwrite", status=2)
     assert [other.list_objects_v2(Bucket=name)["KeyCount"] for name in (served.bucket, foreign)] == [0, 0]
 
 
@@ -84,7 +84,7 @@ def test_deleted_bucket_is_created_for_its_owner_and_is_not_more_open(served):
         served.back_up()
     served.delete("a")
     s3.delete_bucket(**named)
-    assert "would be more open" in served.get("a", status=2)
+    assert "would be less protected" in served.get("a", status=2)
     assert "Created the bucket" in served.get("a", "--number", 1)
     assert served.objects() == {"a": b"a"}
     assert s3.head_object(**named, Key="a")["ServerSideEncryption"] == "AES256"

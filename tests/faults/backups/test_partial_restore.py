@@ -117,5 +117,5 @@ def test_damaged_data_key_comes_from_the_last_backup_that_has_it_intact(server):
     run_command("backup", server.data, store.url, "--key-file", store.key)
     server.start()
     output = server.run("restore", then=(store.url, "--key-file", store.key, "--missing"))
-    assert re.search("The data key .* is restored", output)
+    assert re.search("The data key .* was restored", output)
     assert server.read("photos", "a") == content(100_000)

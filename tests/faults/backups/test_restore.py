@@ -64,7 +64,7 @@ def test_missing_and_changed_files_are_named_and_the_rest_is_restored(store):
     assert done.returncode == 1, done.stderr
     lines = {line.partition(":")[0]: line for line in done.stdout.splitlines()}
     assert f"{lost.relative_to(store.target)} is missing" in lines["photos/more-0"]
-    assert f"{changed.relative_to(store.target)} was changed" in lines["photos/more-1"]
+    assert f"{changed.relative_to(store.target)} was modified" in lines["photos/more-1"]
     assert sorted(one.subject for one in Problems(new).recorded()) == ["photos/more-0", "photos/more-1"]
     for file, data in intact.items():
         file.write_bytes(data)
@@ -94,7 +94,7 @@ def test_damaged_base_is_named_and_creates_no_store(store):
     change(base)
     new, done = restore(store)
     assert done.returncode == 2
-    assert f"bases/{base.name} was changed" in done.stderr
+    assert f"bases/{base.name} was modified" in done.stderr
     assert not (new / "metadata.db").exists()
 
 
@@ -108,13 +108,13 @@ def test_bad_input_is_named_and_creates_nothing(store):
     for words, message in (
         ((new, f"{store.url}-typo", *key), "target-typo"),
         ((new, store.url), "--key-file"),
-        ((new, store.url, "--key-file", other), "encrypted with another key"),
+        ((new, store.url, "--key-file", other), "encrypted with a different key"),
         ((new, store.url, *key, "--at", "2020-01-01"), "the oldest is backup 1"),
         ((new, store.url, *key, "--at", "soon"), "soon: expected 10:05"),
         ((new, store.url, *key, "--number", 7), "has no backup 7"),
         ((new, store.url, *key, "--missing"), "there is no store"),
         ((store.target / "new", store.url, *key), "is inside file://"),
-        ((store.data, f"{store.url}-typo", *key), "there is a store already"),
+        ((store.data, f"{store.url}-typo", *key), "a store already exists"),
         ((new, folder, "--at", "1h"), "--at is only for backups at a URL"),
         ((new, folder, "--number", 1), "--number is only for backups at a URL"),
     ):

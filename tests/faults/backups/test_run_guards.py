@@ -77,7 +77,7 @@ def test_served_folder_holds_neither_key_nor_target_and_has_only_metadata(tmp_pa
     assert "inside the served folder" in store.run("backup", store.data, f"file://{served}/.b", status=2)
     output = store.back_up()
     assert "metadata only" in output
-    assert f"The files in {served} are not in it" in output
+    assert f"The files in {served} are not included" in output
     record = "served-folders.json"
     assert (store.restore() / record).read_bytes() == (store.data / record).read_bytes()
 

@@ -79,7 +79,7 @@ def test_restarts_of_the_server_change_nothing(store):
         server.buckets = ()
         server.iam.create_user(UserName="ann")
         server.iam.create_access_key(UserName="ann")
-        assert "The backup has the key file of the users" in store.back_up()
+        assert "The backup includes the users' key file" in store.back_up()
         server.restart()
         assert store.json("backup", store.data)["sent_bytes"] == 0
         server.stop()
@@ -149,7 +149,7 @@ def encrypted(tmp_path):
 def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_before(encrypted):
     store = encrypted
     assert "Warning: the backup lacks the root key" in store.back_up()
-    assert "The backup has the root key" in store.run("backup", store.data, environ=store.root_key)
+    assert "The backup includes the root key" in store.run("backup", store.data, environ=store.root_key)
     store.environ = store.root_key
     store.put({"secret/plain": b"plain"})
     store.environ = {}

@@ -112,7 +112,7 @@ def test_failure_has_a_remedy_that_runs_as_printed(store, fault):
         path.unlink()
     with backing_up(store, "1h", prelude=SCHEDULE + "timing.MIN_RETRY = 900_000") as server:
         problem = wait_for_problem(server, "backup-failed")
-        assert ("another key" if fault == "wrong key" else str(store.key)) in problem["text"]
+        assert ("a different key" if fault == "wrong key" else str(store.key)) in problem["text"]
         assert target_of(server)["failure"]["cause"] in problem["text"]
         store.key.write_bytes(key)
         store.key.chmod(0o600)

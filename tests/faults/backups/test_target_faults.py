@@ -209,5 +209,5 @@ def test_full_disk_is_named_and_a_read_only_mount_restores(store, loop_disk):  #
     assert "No space left on device. The target is full" in store.back_up(status=2)
     assert files_in(disk.folder) == saved
     subprocess.run(["mount", "-o", "remount,ro", disk.folder], check=True)
-    assert "Mount the target for writing" in store.back_up(status=2)
+    assert "Mount the target read-write" in store.back_up(status=2)
     assert store.objects(store.restore()) == FILES

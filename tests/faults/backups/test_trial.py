@@ -95,7 +95,7 @@ def test_deletes_in_a_trial_do_not_reach_the_replica(new_server, kind):
     backup = back_up(original, kind)
 
     output = trial.run("restore", then=[*backup, "--trial"])
-    assert ("is a trial" in output, "--take-over" in output) == (True, False)
+    assert ("marked as a test restore" in output, "--take-over" in output) == (True, False)
     started_trial(trial).s3.delete_object(Bucket=bucket, Key="a")
     refused(lambda: put_rules(trial.s3, bucket, rule("far")))
     assert trial.keys(bucket) == ["b"]

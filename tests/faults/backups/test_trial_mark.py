@@ -42,7 +42,7 @@ def test_interrupted_restore_gives_a_trial_if_one_run_had_the_option(store, firs
     store.back_up()
     assert restore(store, *first, prelude=BEFORE_DATABASE)[1].returncode == 9
     new, done = restore(store, *second)
-    assert (done.returncode, "is a trial" in done.stdout, has_row(new)) == (0, True, True)
+    assert (done.returncode, "marked as a test restore" in done.stdout, has_row(new)) == (0, True, True)
 
 
 def test_trial_with_missing_is_refused(store):
@@ -54,7 +54,9 @@ def test_trial_with_missing_is_refused(store):
 def test_salvage_of_a_moved_trial_gives_a_trial(trial, tmp_path, lost):
     moved = shutil.move(trial, tmp_path / "moved")
     (moved / lost).unlink()
-    assert "is a trial" in run("salvage", moved, tmp_path / "salvaged", status=int(lost == "metadata.db"))
+    assert "marked as a test restore" in run(
+        "salvage", moved, tmp_path / "salvaged", status=int(lost == "metadata.db")
+    )
     assert has_row(tmp_path / "salvaged", FEATURE_LEVEL if lost == "metadata.db" else 21)
 
 

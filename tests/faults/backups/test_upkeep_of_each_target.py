@@ -26,7 +26,7 @@ def test_changed_file_is_sent_again_and_unused_ones_are_deleted(service, store):
     service.receive(store).back_up()
     (blob,) = blobs()
     service.put(store.url, blob, service.files(store.url)[blob][:-1] + b"xx")
-    assert f"photos/large: {blob} was changed" in store.run("backups", "check", store.data, status=1)
+    assert f"photos/large: {blob} was modified" in store.run("backups", "check", store.data, status=1)
     assert "Sent 1 bad file again" in store.back_up()
     store.run("backups", "check")
     service.put(store.url, f"blobs/00/{'0' * 32}", b"of a killed run")

@@ -69,7 +69,9 @@ def test_full_disk_has_no_room_for_a_state_and_its_error_names_the_states(usb, s
     disk, size = os.statvfs(usb.folder), (usb.folder / "metadata.db").stat().st_size
     # The rest is enough for the new database, but not for the folders of a state.
     filler.write_bytes(bytes(disk.f_bavail * disk.f_frsize - size - 150 * disk.f_frsize))
-    assert "has no room to keep its previous state" in run("backup", server.data, usb.folder, status=2)
+    assert "has too little free space to keep its previous state" in run(
+        "backup", server.data, usb.folder, status=2
+    )
     filler.unlink()
     client.put_object(Bucket="bucket", Key="new", Body=os.urandom(35 * MB))
     output = run("backup", server.data, usb.folder, status=2)

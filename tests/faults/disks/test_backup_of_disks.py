@@ -130,7 +130,7 @@ def test_backup_that_needs_a_missing_disk_fails_and_leaves_the_earlier_one(store
 def test_backup_ends_while_a_disk_hangs(store):
     variables = {**environment(), "BLEEPSTORE_STORAGE_LOCAL_DISK_TIMEOUT": "1s"}
     with hanging(store.disks["b"]):
-        assert "does not answer" in store.run("backup", store.backup, env=variables, code=2)
+        assert "does not respond" in store.run("backup", store.backup, env=variables, code=2)
     assert not (store.backup / "metadata.db").exists()
 
 
@@ -194,7 +194,7 @@ def test_restore_spreads_a_backup_that_fits_on_no_single_disk_of_an_unused_store
     add_disk(root_of(unused), disks[0].folder)
     (disks[0].folder / "blobs" / "00" / ("0" * 32)).touch()
     line = ["restore", root_of(unused).parent, store.backup, "--disk", disks[1].folder]
-    assert "has files of another store" in run(*line, code=2)
+    assert "contains another store's files" in run(*line, code=2)
     (disks[0].folder / "blobs" / "00" / ("0" * 32)).unlink()
     listed = root_of(unused) / "disks.json"
     listed.write_text(listed.read_text().replace("active", "drained", 1))  # root_dir gets no files

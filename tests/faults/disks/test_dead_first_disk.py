@@ -47,7 +47,7 @@ def test_salvage_into_the_old_path_has_the_backup_and_the_newer_files(store, dis
 @pytest.mark.full
 def test_salvage_without_a_backup_names_the_files_by_their_labels(store, disks, tmp_path):
     new = tmp_path / "new" / "data"
-    assert "name each other disk with --disk" in store.run("salvage", new, code=2)
+    assert "specify each remaining disk with --disk" in store.run("salvage", new, code=2)
     store.run("salvage", new, *disks, code=1)
     assert not store.data.exists()
     assert_serves(new.parent, {f"/lost-and-found/photos/{key}": key for key in "bcd"})

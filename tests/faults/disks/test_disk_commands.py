@@ -90,9 +90,9 @@ def test_list_and_forget_end_while_a_disk_hangs(server):
     (second / "disk-id").unlink()
     os.mkfifo(second / "disk-id")
     quick = {**environment(), "BLEEPSTORE_STORAGE_LOCAL_DISK_TIMEOUT": "1s"}
-    assert "missing: does not answer" in disks(server, env=quick, code=1).stdout
-    assert "does not answer within 1 s" in disks(server, "add", second, env=quick, code=2).stderr
-    assert "No object is lost" in disks(server, "forget", second, "--yes", env=quick).stdout
+    assert "missing: does not respond" in disks(server, env=quick, code=1).stdout
+    assert "does not respond within 1 s" in disks(server, "add", second, env=quick, code=2).stderr
+    assert "No objects were lost" in disks(server, "forget", second, "--yes", env=quick).stdout
 
 
 @pytest.mark.full
@@ -150,10 +150,10 @@ def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(serve
     ]
     assert "BACKUP --missing" in " ".join(summary["messages"])
     status = run_command("status", "--config", server.configure(), "--endpoint", server.url).stdout
-    assert status.count("given up") == 2
+    assert status.count("abandoned") == 2
     assert "disk-missing" not in status
 
-    assert "count again" in disks(server, "add", away).stdout
+    assert "are available again" in disks(server, "add", away).stdout
     assert s3.get_object(Bucket="photos", Key=odd, VersionId=version)["Body"].read() == content("old")
     s3.close()
 

@@ -147,7 +147,7 @@ def test_command_takes_over_when_the_server_stops_and_ends_at_ctrl_c_or_a_cancel
         log.touch()
         command = fork(log, ["disks", "drain", str(server.directory / "data"), str(disk)], {}, "")
         stack.callback(command.kill)
-        wait_for(lambda: "the drain waits: 1 upload" in log.read_text())
+        wait_for(lambda: "the drain is waiting: 1 upload" in log.read_text())
         return command, log
 
     journal = Journal(root_of(server) / "journal", "upload")
@@ -162,7 +162,7 @@ def test_command_takes_over_when_the_server_stops_and_ends_at_ctrl_c_or_a_cancel
         command, log = start_command("cancelled")
         assert disks(server, "add", disk).returncode == 0
         assert command.wait() == 2
-        assert "the drain is cancelled" in log.read_text()
+        assert "the drain was canceled" in log.read_text()
         command, log = start_command("alone")
         server.kill()
         journal.leave("0" * 32)
@@ -179,7 +179,9 @@ def test_drain_with_server_that_moves_nothing_says_so(server, disk):
     )
     server.start()
     prelude = "import bleepstore_backend_local.disk_commands.drain_waiting as w; w.PATIENCE = 0.2\n"
-    assert "the running server moves no files" in disks(server, "drain", disk, prelude=prelude).stderr
+    assert (
+        "the running server is not moving any files" in disks(server, "drain", disk, prelude=prelude).stderr
+    )
     assert len(files_on(disk)) == len(KEYS)
 
 
@@ -221,7 +223,7 @@ def test_adding_a_disk_to_a_full_store_moves_a_few_files_and_ends_the_507(loop_d
         fill(first)
         added = disks(server, "add", second)
         assert added.returncode == 0, added.stderr
-        wait_for(lambda: "to make room for the database" in server.log.read_text())
+        wait_for(lambda: "to free space for the database" in server.log.read_text())
         assert 0 < len(files_on(second)) < count
         put_all(server, MB)
         check_all(server, MB)

@@ -108,7 +108,7 @@ def test_unmounted_disk_loses_nothing_and_its_garbage_waits(disk, server):
     wait_for(lambda: not files_on(root_of(server)))
     assert not list(disk.folder.iterdir())
     log = server.log.read_text()
-    assert log.count("it counts as missing") == log.count("refused a request") == 1
+    assert log.count("treating it as missing") == log.count("refused a request") == 1
     assert "damaged" not in log
     assert "cannot remove" not in log
     disk.mount()
@@ -121,7 +121,7 @@ def test_disk_that_hangs_is_missing_until_it_answers(server, tmp_path):
     fill(server, folder)
     with hanging(folder):
         check_only_far_is_unavailable(server)
-        assert "does not answer" in wait_for_problem(server, "disk-missing")["text"]
+        assert "does not respond" in wait_for_problem(server, "disk-missing")["text"]
         assert (
             f'_disk_present{{path="{folder}"}} 0' in ask(server, "GET", "/_bleepstore/metrics").body.decode()
         )
@@ -139,7 +139,7 @@ def test_server_and_commands_start_and_exit_while_a_disk_hangs(server, tmp_path)
         assert ask(server, "GET", "/photos/far").status == 503
         assert server.stop() == 0
         assert "did not stop in time" not in server.log.read_text()
-        assert "does not answer" in run(server, "disks").stdout
+        assert "does not respond" in run(server, "disks").stdout
         assert run(server, "scrub").returncode != 0
 
 
@@ -149,7 +149,7 @@ def test_frozen_disk_serves_reads_and_holds_up_no_write(disk, server):
     with frozen(disk.folder):
         assert ask(server, "GET", "/photos/far").body == content("far")
         assert ask(server, "DELETE", "/photos/far").status == 204
-        wait_for(lambda: "does not answer writes" in server.log.read_text())
+        wait_for(lambda: "does not respond to writes" in server.log.read_text())
         assert ask(server, "PUT", "/photos/new", content("new")).status == 200
         assert ask(server, "DELETE", "/photos/new").status == 204
         assert ask(server, "DELETE", "/photos/near").status == 204

@@ -98,7 +98,7 @@ def test_search_waits_for_another_missing_disk_also_after_a_restart(store):
         for _ in range(2):
             problem = wait_for_problem(store.server.start(), "disk-unchecked")
             assert (problem["subject"], problem["severity"]) == (str(disk), "critical")
-            assert "waits for a missing disk" in problem["text"]
+            assert "is waiting for a missing disk" in problem["text"]
             assert not store.problems()
             store.server.stop()
     assert lost_objects(store.server.start()) == {"photos/newer"}

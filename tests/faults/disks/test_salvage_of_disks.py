@@ -13,7 +13,7 @@ def test_salvage_reads_the_listed_disks_and_those_that_are_named(store, tmp_path
     store.run("salvage", tmp_path / "listed" / "data")
     assert files_on(tmp_path / "listed" / "data" / "objects") == store.files()
     (store.root / "disks.json").unlink()
-    assert "name each with --disk" in store.run("salvage", tmp_path / "unlisted", code=1)
+    assert "specify each with --disk" in store.run("salvage", tmp_path / "unlisted", code=1)
     assert "has no file disk-id" in store.run("salvage", tmp_path / "wrong", "--disk", tmp_path, code=2)
     store.run("salvage", tmp_path / "new" / "data", "--disk", store.disks["b"], "--disk", store.disks["c"])
     assert_serves(tmp_path / "new", "abc")

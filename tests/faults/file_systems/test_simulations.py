@@ -209,7 +209,7 @@ def test_start_with_a_mount_at_blobs_names_the_remedy_and_backup_works(simulate,
     assert server.stop() == 0
     drive = simulate("blobs-mount")
     output = refused_start(drive, server)
-    assert f"{server.data}/objects/blobs: is on another mount than the folder tmp" in output
+    assert f"{server.data}/objects/blobs: is on a different mount from the tmp folder" in output
     assert "mount the disk at the folder that contains both" in output
     drive.run("backup", server.data, drive.at / "backup")
     assert restored_contents(drive, drive.at / "backup", tmp_path / "restored") == OBJECTS

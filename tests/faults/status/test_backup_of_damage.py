@@ -107,7 +107,7 @@ def test_restore_into_the_same_directory_ends_the_problem_of_the_database(store)
     store.back_up(status=2)
     assert [problem["kind"] for problem in problems(store.start())] == ["damaged-metadata", "backup-failed"]
     assert store.stop() == 0
-    assert "there is a store already" in run("restore", store.data, store.folder, status=2)
+    assert "a store already exists" in run("restore", store.data, store.folder, status=2)
     (store.data / "metadata.db").rename(store.directory / "damaged.db")
     run("restore", store.data, store.folder)
     assert [problem["kind"] for problem in problems(store.start())] == ["backup-failed"]

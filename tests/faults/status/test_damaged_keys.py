@@ -130,14 +130,14 @@ def test_damaged_key_is_found_and_the_backup_mends_it(new_store, has_root_key):
     assert "damaged data key" in output
     assert f"restore {store.data} {store.folder} --missing" in output
     new = store.directory / "salvaged"
-    assert "is taken from the backup" in run("salvage", store.data, new, "--backup", store.folder)
+    assert "was taken from the backup" in run("salvage", store.data, new, "--backup", store.folder)
     assert forms(new) == good
     problem, failed_backup = problems(store.start())
     assert failed_backup["kind"] == "backup-failed"
     assert (problem["kind"], "--missing" in problem["remedy"]) == ("damaged-key", True)
     with pytest.raises(ClientError):
         store.read("bucket", "small")
-    assert "is restored" in run("restore", store.data, store.folder, "--missing")
+    assert "was restored" in run("restore", store.data, store.folder, "--missing")
     assert {key: store.read("bucket", key) for key in BODIES} == BODIES
     store.back_up()
     wait_until_resolved(store)
@@ -314,4 +314,4 @@ def test_printed_restore_of_a_key_runs_if_database_and_objects_are_apart(new_sto
     run("backup", store.folder, "--config", config)
     flip(store.data)
     _, *words = shlex.split(run("backup", store.folder, "--config", config, status=1).split("`")[1])
-    assert "is restored" in run(*words)
+    assert "was restored" in run(*words)

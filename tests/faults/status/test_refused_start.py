@@ -122,7 +122,7 @@ def test_restore_replaces_only_a_stopped_store_that_no_client_has_used(server, s
     assert "is already in use" in server.start().run("restore", then=[saved / "backup"], status=2)
     server.s3.put_object(Bucket="configured", Key="key", Body=b"text")
     assert server.stop() == 0
-    assert "there is a store already" in server.run("restore", then=[saved / "backup"], status=2)
+    assert "a store already exists" in server.run("restore", then=[saved / "backup"], status=2)
     server.start().s3.delete_object(Bucket="configured", Key="key")
     assert server.stop() == 0
     restore_and_read(server, saved)

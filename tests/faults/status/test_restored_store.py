@@ -174,7 +174,7 @@ def test_due_rules_are_named_and_can_be_paused(new_server):
     old.s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
     back_up(old)
     output = restore(old, new)
-    assert f"  {bucket}, rule past: expire 2\nThey act" in output
+    assert f"  {bucket}, rule past: expire 2\nThey take effect" in output
     assert f"  {bucket}/, rule later: objects after 30 days\n" in output
     assert "BLEEPSTORE_LIFECYCLE_PAUSED=true" in output
     new.environ = {"BLEEPSTORE_LIFECYCLE_PAUSED": "true"}
@@ -209,7 +209,7 @@ def test_backup_and_restore_name_the_files_that_are_not_in_the_backup(new_server
     output = restore(old, new)
     assert [line for line in named if line not in output] == []
     assert f"{token} (not found on this machine)" in output
-    assert f"until its copy is at {new.directory / 'data.key'}" in output
+    assert f"until you copy it to {new.directory / 'data.key'}" in output
     shutil.copy(old.directory / "data.key", new.directory / "data.key")
     new.settings = old.settings
     assert (new.start().read(bucket, "key"), problems(new)) == (b"key", [])
@@ -232,7 +232,7 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
         old.s3.put_object(Bucket=bucket, Key="newer", Body=b"newer")
         assert old.stop() == 0
 
-        assert "give its configuration" in run("restore", tmp_path / "local", folder, status=2)
+        assert "pass its configuration" in run("restore", tmp_path / "local", folder, status=2)
         new.launch()
         assert (new.process.wait(120), [*new.directory.glob("data/metadata.db*")]) == (2, [])
         assert "bleepstore rescan --fix " in restore(old, new)

@@ -234,7 +234,7 @@ def test_start_says_whether_backups_at_a_url_have_the_key_file(tmp_path: Path, i
 
     code, output = command(tmp_path, "restore", restored / "data", target.as_uri(), "--key-file", key)
     assert code == 0, output
-    assert ("Users cannot sign" in output) != includes_keys
+    assert ("Users cannot authenticate" in output) != includes_keys
     with running(restored) as server:
         if includes_keys:
             assert buckets(server, alice) == []

@@ -38,8 +38,8 @@ def keys_in(directory: Path) -> list[tuple[str]]:
 
 def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnServer, tmp_path: Path) -> None:
     server, share = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "share"
-    assert f"The files in {share} are not in it" in run("backup", server.data, tmp_path / "backup")
-    assert "has only the metadata" in run("export", tmp_path / "backup", tmp_path / "out", status=2)
+    assert f"The files in {share} are not included" in run("backup", server.data, tmp_path / "backup")
+    assert "contains only the metadata" in run("export", tmp_path / "backup", tmp_path / "out", status=2)
     rewrite_record(server, 1, same_disk=False)
     status = json.loads(run("status", server.data, "--json"))
     assert status["protection"]["backup_elsewhere"]["metadata_only"]
@@ -57,10 +57,10 @@ def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnSe
     before = {path: path.read_bytes() for path in backup.iterdir()}
     assert "it has no objects to check" in run("scrub", backup, status=2)
     for command in (("check",), ("get", "s3://photos/cat.jpg")):
-        assert "It has only metadata" in run("backups", *command, backup, status=2)
+        assert "It contains only metadata" in run("backups", *command, backup, status=2)
     assert "is a backup: restore it" in run("serve", backup, "--port", "0", status=2)
     output = run("restore", trial := tmp_path / "trial", backup, "--trial", "--verify")
-    assert "has checked no objects" in output
+    assert "checked no objects" in output
     assert "--port 0" in output
     for command in (("rescan", backup, "--verify"), ("rescan", trial), ("export", trial, tmp_path / "out")):
         assert "the backup has no copy of them" in run(*command)

@@ -38,7 +38,7 @@ def test_backup_of_a_release_is_restored_and_its_schema_is_accepted_after_an_upg
         timeout=PATIENCE,
     )
     assert done.returncode == 0, done
-    assert "leaves out" not in run("restore", new, backup, "--verify")
+    assert "omits" not in run("restore", new, backup, "--verify")
     open_writer(new / "metadata.db", durable=False, new_store_id=str).close()
     assert check_schema(new / "metadata.db") == ()
     open_writer(data / "metadata.db", durable=False, new_store_id=str).close()

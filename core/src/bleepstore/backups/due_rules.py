@@ -17,12 +17,12 @@ from bleepstore.upkeep.stored_rules import DOCUMENTS, aged_versions, stored_rule
 SHOWN = 20
 """Maximum number of lines with rules."""
 ADVICE = (
-    "They act when the server starts. To check them first, start it with BLEEPSTORE_LIFECYCLE_PAUSED=true "
-    "and run `bleepstore lifecycle BUCKET`"
+    "They take effect when the server starts. To check them first, start it with "
+    "BLEEPSTORE_LIFECYCLE_PAUSED=true and run `bleepstore lifecycle BUCKET`"
 )
 PAUSED = (
-    f"They are paused, because the clock and the last time in the backup differ by more than {MAX_DAYS} "
-    "days. Start the server, check them with `bleepstore lifecycle BUCKET`, and run "
+    "They are paused, because the clock and the last time recorded in the backup differ by more than "
+    f"{MAX_DAYS} days. Start the server, check them with `bleepstore lifecycle BUCKET`, and run "
     "`bleepstore admin confirm-clock`"
 )
 _ALL = (1 << 31) - 1

@@ -30,7 +30,9 @@ def backup_line(directory: Path) -> str:
         return ""
     folder = recorded_folder(directory)
     place = "the served folder" if folder is None else printable(str(folder.path))
-    return f"This is only the metadata. The files in {place} are not in it: copy them with another program."
+    return (
+        f"This is only the metadata. The files in {place} are not included: copy them with another program."
+    )
 
 
 def restores_folder(backup: Path, settings: Settings, database: Path) -> bool:

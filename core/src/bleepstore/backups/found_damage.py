@@ -17,7 +17,7 @@ __all__ = ["RecordedDamage", "describe_holder", "record_damaged_blobs"]
 
 
 async def record_damaged_blobs(
-    services: Services, blobs: Sequence[str], detail: str = "a backup has found its data damaged or missing"
+    services: Services, blobs: Sequence[str], detail: str = "a backup found its data damaged or missing"
 ) -> None:
     """Record the objects that still use these blobs. Raises MetadataUnavailable."""
     holders = await services.metadata.holders(blobs)
@@ -60,7 +60,9 @@ class RecordedDamage(NamedTuple):
         for problem in self.problems:
             if blob in whole if (blob := blob_of(problem)) else is_rest_whole:
                 self.services.problems.resolve(KIND, problem.subject)
-        await record_holders(self.services, lacking, "its data is damaged or missing, also in the backup")
+        await record_holders(
+            self.services, lacking, "its data is damaged or missing in both the store and the backup"
+        )
 
     async def _has_damaged_inline(self) -> bool:
         return bool([blob async for blob in self.services.metadata.inline_blobs(ENDINGS) if not blob.whole])

@@ -44,7 +44,7 @@ def has_keys_of_users(key_file: Path, database: Path) -> bool:
 def files_to_save(files: Mapping[str, str]) -> Iterator[str]:
     """The lines that ``backup`` prints about :func:`needed_files`."""
     if files:
-        yield "Needed, and not in the backup. Keep copies in another safe place:"
+        yield "Required, but not in the backup. Keep copies in another safe place:"
         yield from (_line(name, path) for name, path in files.items())
 
 
@@ -55,18 +55,19 @@ def files_to_bring_back(
     lines = {name: _line(name, path) for name, path in files.items()}
     key_file = KeyFile(settings.auth.key_file, directory)
     if not built_in_engine().source_keys(database) <= key_file.names():
-        saved = files.get(KEY_FILE, "the key file of the old server")
+        saved = files.get(KEY_FILE, "the old server's key file")
         places = [key_file.path]
         if Path(saved).name == INSIDE and settings.auth.key_file is None:  # a container has no other place
             places.append(directory.absolute() / INSIDE)
         shown = " or ".join(dict.fromkeys(map(str, places)))
         lines[KEY_FILE] = (
-            f"  {KEY_FILE}: {saved}. Users cannot sign until its copy is at {shown}, or this setting names it"
+            f"  {KEY_FILE}: {saved}. Users cannot authenticate until you copy it to {shown} or point this "
+            "setting to it"
         )
     elif KEY_FILE in files:
         lines[KEY_FILE] = _line(KEY_FILE, str(key_file.path))
     if lines:
-        yield "Needed, and not in the backup:"
+        yield "Required, but not in the backup:"
         yield from lines.values()
 
 

@@ -45,7 +45,7 @@ def refuse_point_options(options: Namespace, reason: str) -> None:
 def check_apart(url: str, place: Path) -> None:
     """Refuse a place where plain data would be written among encrypted files. Raises CommandFailed."""
     if (target := folder_of(url)) is not None and place.resolve().is_relative_to(Path(target).resolve()):
-        raise CommandFailed(f"{place}: is inside {url}: name a place outside of the backups")
+        raise CommandFailed(f"{place}: is inside {url}: choose a location outside the backups")
 
 
 def open_backup(options: Namespace, url: str) -> AbstractAsyncContextManager[Services]:
@@ -54,7 +54,7 @@ def open_backup(options: Namespace, url: str) -> AbstractAsyncContextManager[Ser
         if spec.open_backup is not None:
             store: AbstractAsyncContextManager[Services] = spec.open_backup(options, url)
             return store
-    raise CommandFailed("reading a backup at a URL needs the plugin local: install and enable it")
+    raise CommandFailed("reading a backup at a URL requires the local plugin: install and enable it")
 
 
 def requested_time(options: Namespace) -> int | None:

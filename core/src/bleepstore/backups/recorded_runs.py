@@ -128,7 +128,7 @@ def _shortened(failure: str) -> str:
 
 def _describe(error: BaseException) -> str:
     if isinstance(error, CommandFailed):
-        return str(error) or "no reason is known"
+        return str(error) or "the reason is unknown"
     return type(error).__name__ if isinstance(error, Exception) else "the command was interrupted"
 
 

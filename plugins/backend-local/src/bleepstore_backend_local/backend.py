@@ -289,7 +289,7 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def check(self) -> None:
         """Check that ``root_dir`` has not vanished since the start. Raises DiskUnavailable."""
         if self.takes_uploads and not os.access(f"{self.root}/{STORE_ID}", os.F_OK):
-            raise DiskUnavailable(f"{self.root}: has no file {STORE_ID}, so its disk seems not to be mounted")
+            raise DiskUnavailable(f"{self.root}: has no file {STORE_ID}, so its disk is probably not mounted")
 
     async def _open(self, blob: Blob, start: int, length: int | None) -> BlobReader:
         path = blob_path(self.root, blob.name)
@@ -376,7 +376,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
         text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."
         measures.append(Measure(name="labels", value=int(self._can_label()), help=text))
-        text = "1 if large uploads are written past the page cache, otherwise 0."
+        text = "1 if large uploads bypass the page cache, otherwise 0."
         measures.append(Measure(name="direct_writes", value=int(self._can_write_directly()), help=text))
 
         for file, (name, description) in TIMES.items():

@@ -42,15 +42,15 @@ class LocalSettings:
 
     root_dir: Path = setting(Path("bleepstore-data/objects"), "Folder for object data, created if missing.")
     labels: bool = setting(
-        True, "Record bucket and key in an extended attribute of each new file, for `bleepstore salvage`."
+        True, "Record the bucket and key in an extended attribute of each new file, for `bleepstore salvage`."
     )
     disk_timeout: Duration = setting(
-        Duration(10_000), "A further disk that does not answer for this long counts as missing."
+        Duration(10_000), "An additional disk that does not respond for this long is treated as missing."
     )
     direct_write_size: ByteSize = setting(
         ByteSize(5 * 1024 * 1024),
-        "Uploads and parts of at least this size are written past the page cache; on Btrfs only if this is "
-        "set. 0 turns this off.",
+        "Uploads and parts of at least this size bypass the page cache; on Btrfs only if this is set. 0 "
+        "turns this off.",
     )
 
     def __post_init__(self) -> None:
@@ -218,34 +218,34 @@ def _open_backup(options: Namespace, url: str) -> contextlib.AbstractAsyncContex
 
 DISKS = CommandSpec(
     name="disks",
-    help="show, add, drain or give up the disks of a store",
+    help="show, add, drain or remove a store's disks",
     group="Server",
     default_action="list",
     actions=(
         CommandSpec(
             name="list",
-            help="show size, use and state of each disk (the default)",
+            help="show the size, usage and state of each disk (the default)",
             module="bleepstore_backend_local.disk_commands.list_command",
             store=True,
             examples=("bleepstore disks list ./data  # the same as: bleepstore disks ./data",),
         ),
         CommandSpec(
             name="add",
-            help="use a further disk for new files",
+            help="add a disk for new files",
             module="bleepstore_backend_local.disk_commands.add_command",
             store=True,
             examples=("bleepstore disks add ./data /mnt/disk2",),
         ),
         CommandSpec(
             name="drain",
-            help="move the files of a disk to the other disks",
+            help="move a disk's files to the other disks",
             module="bleepstore_backend_local.disk_commands.drain_command",
             store=True,
             examples=("bleepstore disks drain ./data /mnt/disk2",),
         ),
         CommandSpec(
             name="forget",
-            help="remove a drained disk, or give up a dead one and list the lost objects",
+            help="remove a drained disk, or abandon a dead one and list the lost objects",
             module="bleepstore_backend_local.disk_commands.forget_command",
             store=True,
             examples=("bleepstore disks forget ./data /mnt/disk2",),
@@ -260,21 +260,21 @@ BACKUPS = CommandSpec(
     actions=(
         CommandSpec(
             name="list",
-            help="show number, time and size of each backup (the default)",
+            help="show the number, time and size of each backup (the default)",
             module="bleepstore_backend_local.backup.targets.upkeep.list_command",
             store=True,
             examples=("bleepstore backups list s3://offsite/store --key-file backup.key",),
         ),
         CommandSpec(
             name="find",
-            help="show the states of keys in all backups",
+            help="search all backups for objects by key prefix",
             module="bleepstore_backend_local.backup.targets.retrieval.find_command",
             store=True,
             examples=("bleepstore backups find s3://photos/2026/ ./data  # at backup.to",),
         ),
         CommandSpec(
             name="get",
-            help="bring a key or a folder back into the store, or save it as local files",
+            help="restore an object or a folder into the store, or save it as local files",
             module="bleepstore_backend_local.backup.targets.retrieval.get_command",
             store=True,
             examples=(
@@ -284,14 +284,14 @@ BACKUPS = CommandSpec(
         ),
         CommandSpec(
             name="check",
-            help="read one backup completely, to prove that it can be restored",
+            help="read an entire backup to verify that it can be restored",
             module="bleepstore_backend_local.backup.targets.upkeep.check_command",
             store=True,
             examples=("bleepstore backups check ./data  # the newest one at backup.to",),
         ),
         CommandSpec(
             name="remove",
-            help="delete backups, also unreadable ones",
+            help="delete backups, including unreadable ones",
             module="bleepstore_backend_local.backup.targets.upkeep.remove_command",
             store=True,
             examples=("bleepstore backups remove s3://offsite/store 7 --key-file backup.key",),
@@ -356,7 +356,7 @@ class LocalPlugin:
             DISKS,
             CommandSpec(
                 name="backup",
-                help="copy a store to a URL or a folder, also while its server runs",
+                help="back up a store to a URL or a folder, even while its server runs",
                 module="bleepstore_backend_local.backup.backup",
                 store=True,
                 group="Backup and repair",
@@ -368,7 +368,7 @@ class LocalPlugin:
             BACKUPS,
             CommandSpec(
                 name="restore",
-                help="create a store from a backup, or bring back its lost files",
+                help="create a store from a backup, or recover its lost files",
                 module="bleepstore_backend_local.backup.restore_command",
                 store=True,
                 group="Backup and repair",

@@ -116,7 +116,7 @@ def test_other_store_neither_replaces_a_backup_nor_is_replaced_by_it(stopped, pl
     other.put_file("other")
     before = data_in(other.data)
     assert "of another store" in other.command("backup", other.data, *place, status=2)
-    assert "there is a store already" in other.command("restore", other.data, *place, status=2)
+    assert "a store already exists" in other.command("restore", other.data, *place, status=2)
     assert "another store" in other.command("restore", other.data, *place, "--missing", status=2)
     assert data_in(other.data) == before
     (other.data / "metadata.db").unlink()

@@ -77,8 +77,8 @@ async def test_damage_at_the_end_of_an_old_file_is_found_in_30_days_and_stays_a_
     await store.later(1)
     assert len(target.objects[name].data) > 2 * files.STORED_BLOCK
     intact = target.damage(name)
-    await store.back_up(30 * 24, finding=f"{name} was changed")
-    await store.back_up(24, finding=f"{name} was changed")
+    await store.back_up(30 * 24, finding=f"{name} was modified")
+    await store.back_up(24, finding=f"{name} was modified")
     target.objects[name] = intact
     await store.back_up(24)
 
@@ -90,7 +90,7 @@ async def test_blob_that_the_store_lacks_stays_a_finding_until_its_points_have_e
     target.damage(blob)
     report_files(store.record_folder, [blob])
     for hours in (1, 1, 24, 24):
-        await store.later(hours, finding="the store has no intact copy. This hits 1 backup")
+        await store.later(hours, finding="the store has no intact copy. This affects 1 backup")
     await store.later()
     assert 1 not in target.numbers()
 
@@ -102,7 +102,7 @@ async def test_failed_check_is_a_finding_and_is_repeated_by_the_next_run(store, 
 
     await store.back_up()
     target.when("objects", refuse_blobs, times=99)
-    await store.later(finding="The check of the backups has failed")
+    await store.later(finding="The backup check failed")
     target.heal()
     await store.back_up()
     assert target.numbers() == [1, 2]

@@ -51,7 +51,7 @@ async def test_remove_deletes_nothing_without_consent_for_the_present_files(remo
         with pytest.raises(CommandFailed):
             await remove(word, answer)
     store.key = b"1" * 32
-    with pytest.raises(CommandFailed, match="another key"):
+    with pytest.raises(CommandFailed, match="a different key"):
         await remove("2")
     assert target.called("delete") == []
     assert target.names("removed") == set()

@@ -72,7 +72,7 @@ async def test_run_fails_unless_its_point_is_listed_with_its_size(store, target,
 async def test_run_does_not_replace_a_point_that_another_node_has_just_written(store, target):
     await store.back_up()
     target.when("publish", lambda: target.write(point_file(2), b"theirs"))
-    with pytest.raises(CommandFailed, match="another backup was finished"):
+    with pytest.raises(CommandFailed, match="another backup finished"):
         await store.later(1)
     assert target.objects[point_file(2)].data == b"theirs"
 
@@ -86,7 +86,7 @@ async def test_retry_that_finds_its_own_file_is_a_success(store, target):
 
 async def test_first_run_does_not_replace_the_owner_that_another_store_has_just_written(store, target):
     target.when("publish", lambda: target.write(OWNER, b"theirs"))
-    with pytest.raises(CommandFailed, match="has just begun"):
+    with pytest.raises(CommandFailed, match="has just started"):
         await store.back_up()
     assert [file.data for file in target.objects.values()] == [b"theirs"]
 
@@ -95,7 +95,7 @@ async def test_slow_run_does_not_take_a_number_that_another_node_has_used_and_ex
     await store.back_up()
     await store.put("photo")
     target.when("publish", lambda: target.write(point_file(3)))
-    with pytest.raises(CommandFailed, match="another backup was finished"):
+    with pytest.raises(CommandFailed, match="another backup finished"):
         await store.back_up()
     assert target.numbers() == [1, 3]
 
@@ -172,7 +172,7 @@ async def test_other_key_and_other_store_are_refused_even_with_take_over(store, 
     await store.back_up()
     del target.objects[OWNER if has_point else point_file(1)]
     store.key = b"1" * 32
-    await assert_refused(store, "another key", take_over=True)
+    await assert_refused(store, "a different key", take_over=True)
     store.key = bytes(32)
     await store.switch_to(tmp_path)
     await assert_refused(store, "another store", take_over=True)
@@ -208,7 +208,7 @@ async def test_emptied_target_needs_take_over_even_without_the_record(store, tar
     await store.back_up()
     target.objects.clear()
     (store.record_folder / "record.db").unlink()
-    await assert_refused(store, "is empty now")
+    await assert_refused(store, "is now empty")
     await store.back_up(take_over=True)
     assert await store.saved(1) == {"photo"}
 

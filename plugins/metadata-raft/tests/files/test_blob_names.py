@@ -14,11 +14,11 @@ async def test_invalid_name_reaches_no_file_and_no_node(cluster, tmp_path, monke
     for method in ("call", "ask"):
         monkeypatch.setattr(files.client, method, lambda *_, **__: pytest.fail("a node was asked"))
     for read in (files.open, files.verify):
-        with pytest.raises(BlobMissing, match="is not the name of a blob"):
+        with pytest.raises(BlobMissing, match="is not a valid blob name"):
             await read(Blob(name=name, size=1))
-    with pytest.raises(BackendFailed, match="is not the name of a blob"):
+    with pytest.raises(BackendFailed, match="is not a valid blob name"):
         await files.stage(name)
-    with pytest.raises(BackendFailed, match="is not the name of a blob"):
+    with pytest.raises(BackendFailed, match="is not a valid blob name"):
         files.copies.marks.enter(name)
     assert await files.read_label(name) is None
     await files.delete(name)

@@ -100,7 +100,7 @@ FAULTS = {
     ),
     "run_looks_for_no_blobs": ("is missing", [(after_run, "spot_check_blobs", returning([]))]),
     "resent_file_is_not_read_back": (
-        "cut short",
+        "truncated",
         [(CheckReads, "read_now", returning("")), (after_run, "note_resent", lambda *_: "")],
     ),
 }

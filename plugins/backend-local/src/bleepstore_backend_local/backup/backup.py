@@ -137,8 +137,8 @@ class Copied(NamedTuple):
 
 def configure(parser: ArgumentParser) -> None:
     text = (
-        "a URL (s3://, gs://, az://, file://) for encrypted backups with a history; "
-        "a folder without file:// gets one plain copy, which each run updates"
+        "a URL (s3://, gs://, az://, file://) for encrypted backups with a history; or a folder (without "
+        "file://) for a single unencrypted copy, which each run updates"
     )
     parser.add_argument("destination", metavar="DEST", nargs="?", help=f"{text} (default: backup.to)")
     text = "with a folder: read all data in DEST, and copy damaged files again"
@@ -175,14 +175,14 @@ def _check_options(options: Namespace) -> None:
     text: str = options.destination
     if _configured_url(options) and text in ACTIONS and not os.path.lexists(text):
         raise CommandFailed(
-            f"did you mean `bleepstore backups {text}`? For a backup into a new folder, write ./{text}"
+            f"did you mean `bleepstore backups {text}`? To back up into a new folder, write ./{text}"
         )
 
     if not is_url(text):
         if not options.ended:
             refuse_path_of_target(text)
         refused = {
-            "--key-file: a backup in a folder is not encrypted. Name a file:// URL": options.key_file,
+            "--key-file: a backup in a folder is not encrypted. Use a file:// URL": options.key_file,
             "--take-over: is only for backups at a URL": options.take_over,
         }
     else:
@@ -209,7 +209,9 @@ def run(options: Namespace) -> int:
         if not options.destination and not os.path.lexists(database):
             raise CommandFailed(f"{database}: {NO_STORE}")
         if not options.destination:
-            raise CommandFailed("DEST is required: name a folder or a URL, or give --config with backup.to")
+            raise CommandFailed(
+                "DEST is required: specify a folder or a URL, or pass a --config file that sets backup.to"
+            )
     _check_options(options)
 
     if is_url(options.destination):
@@ -295,7 +297,9 @@ async def _open_and_back_up(
         if copied.only_in_backup:
             restore = f"bleepstore restore DIR {shlex.quote(str(options.destination.absolute()))} --missing"
             lost = counted(copied.only_in_backup, "file")
-            print_error(options.complete(f"the store has lost {lost} that the backup has: run `{restore}`"))
+            print_error(
+                options.complete(f"the store has lost {lost} that the backup contains: run `{restore}`")
+            )
         if copied.damaged_blobs:
             await record_damage(options, source.node, copied.damaged_blobs)
         return copied.code

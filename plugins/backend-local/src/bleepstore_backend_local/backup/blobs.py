@@ -166,7 +166,7 @@ class BlobCopy:
     async def _verify_inline(self) -> None:
         async for inline in self._scan.inline_blobs(ENDINGS):
             if not inline.whole:
-                self._faults[inline.name] = "the inline bytes are not what was written"
+                self._faults[inline.name] = "the inline data does not match its checksum"
                 self.faulty_inline.append(inline.name)
 
     def _print_faults(self, line: Line) -> None:
@@ -228,7 +228,7 @@ class BlobCopy:
             return 0
 
         if target.stat().st_size != size:
-            self._faults[blob.name] = f"blob {blob.name} is cut short"
+            self._faults[blob.name] = f"blob {blob.name} is truncated"
         return size
 
     def _is_lost(self, error: OSError) -> bool:
@@ -242,7 +242,7 @@ class BlobCopy:
         try:
             await copy_blob(self._elsewhere, self._target, blob)
         except StorageFault as fault:
-            text = "is on no node" if isinstance(fault, BlobMissing) else f"cannot be read: {fault}"
+            text = "is not on any node" if isinstance(fault, BlobMissing) else f"cannot be read: {fault}"
             self._faults[blob.name] = f"blob {blob.name} {text}"
         else:
             del self._faults[blob.name]

@@ -76,7 +76,7 @@ class GatheringCopy(BlobCopy):
             raise Incomplete(
                 f"{'; '.join(sorted({*map(str, lacking)}))}, so {counted(len(lacking), 'file')} cannot be "
                 f"copied and {Path(self._target.root).parent} was not updated: mount the disk and run the "
-                "backup again, or give the disk up with `bleepstore disks forget`"
+                "backup again, or abandon the disk with `bleepstore disks forget`"
             )
         missing = (disk for disk in await disks.statuses() if disk.fault and disk.state != "drained")
         self.missing_disks = [f"The disk {disk.path} {disk.fault}." for disk in missing]
@@ -87,7 +87,7 @@ class GatheringCopy(BlobCopy):
         self._suspects.update(lost)
         await super()._take(pool, blobs)
         for name in lost - self._faults.keys():
-            self._faults[name] = f"blob {name} is lost in the store, and intact in the backup"
+            self._faults[name] = f"blob {name} is missing from the store, but intact in the backup"
             self.only_in_backup += 1
 
     async def _lost_in_store(self, blobs: Sequence[Blob]) -> set[str]:
@@ -144,7 +144,7 @@ class GatheringCopy(BlobCopy):
             if not stat.S_ISREG(status.st_mode):
                 fault = f"blob {blob.name} is not a regular file"
             elif status.st_size != blob.size + trailer_size(blob.size):
-                fault = f"blob {blob.name} is cut short"
+                fault = f"blob {blob.name} is truncated"
             elif check and (damage := await fault_of_copy(disk, blob)) is not None:
                 if isinstance(damage, DiskMissing):
                     raise damage

@@ -107,7 +107,7 @@ def _fault_in_folder(backup: LocalBackend, blob: Blob) -> str:
     try:
         fault = fault_of_file(path, blob)
         if not fault and path.lstat().st_size < blob.size:  # the size in the row may be huge
-            return f"the copy in the backup is damaged: blob {blob.name} is cut short"
+            return f"the copy in the backup is damaged: blob {blob.name} is truncated"
         return fault
     except (FileNotFoundError, NotADirectoryError):
         if not is_present(Path(backup.root)):  # its disk is no longer mounted

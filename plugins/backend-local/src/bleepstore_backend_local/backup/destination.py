@@ -36,7 +36,7 @@ from bleepstore_backend_local.disks.timed_calls import in_time
 REMOTE = re.compile(r"[^/]*:(?!\d)|[^/]+@[^/]+:|\\\\")
 """URLs, and addresses as scp, rsync, rclone and Windows write them. A time, such as ``03:00``, is not one."""
 FILE_URL = "file://"
-OVERRIDE = "mount the disk, or give --allow-unmounted to write the backup there"
+OVERRIDE = "mount the disk, or pass --allow-unmounted to write the backup there anyway"
 
 
 class Destination(NamedTuple):
@@ -67,15 +67,15 @@ def check_local(text: str) -> None:
     place = place_of(text)
     remedy = "mount the other machine (NFS, SMB, sshfs), or back up to a folder and copy it with `rsync -aH`"
     if text.lower().startswith(("s3:", "http:", "https:")):
-        remedy = "for S3, name s3://BUCKET/PREFIX, and set backup.aws.endpoint_url if it is not AWS"
+        remedy = "for S3, use s3://BUCKET/PREFIX, and set backup.aws.endpoint_url if it is not AWS"
     elif text.lower().startswith("file:"):
-        remedy = "write three slashes, as in file:///mnt/backups"
+        remedy = "use three slashes, as in file:///mnt/backups"
 
     message = (
         f"{place}: is an address, but a backup needs a folder on this machine or a storage URL: {remedy}"
     )
     if os.path.lexists(text):
-        message += f". A local folder has this name, and earlier backups went there: ./{Path(place)}"
+        message += f". A local folder has this name, and earlier backups were written to it: ./{Path(place)}"
     raise CommandFailed(message)
 
 
@@ -106,7 +106,7 @@ def check_mounted(folder: Path, destination: Destination, runs: Sequence[BackupR
     mount_point = mount_points.unmounted_above(real_folder)
     if mount_point is not None:
         raise CommandFailed(
-            f"{folder}: {mount_points.FSTAB} names a disk for {mount_point}, which is not mounted: {OVERRIDE}"
+            f"{folder}: {mount_points.FSTAB} lists a disk for {mount_point}, which is not mounted: {OVERRIDE}"
         )
 
     # Any separate file system is accepted, because operators rotate their disks. A folder with files is
@@ -118,8 +118,8 @@ def check_mounted(folder: Path, destination: Destination, runs: Sequence[BackupR
     if mount_point is not None:
         owner = "store's" if destination.file_system == "store" else "root"
         raise CommandFailed(
-            f"{folder}: is empty and on the {owner} file system, but the last backup there went to a disk "
-            f"that was mounted at {mount_point}: {OVERRIDE}"
+            f"{folder}: is empty and on the {owner} file system, but the last backup there was written to a "
+            f"disk mounted at {mount_point}: {OVERRIDE}"
         )
 
 
@@ -150,9 +150,15 @@ def _vanished_mount(folder: Path, destination: Destination, runs: Sequence[Backu
 def place_warnings(destination: Destination) -> list[str]:
     """The lines that ``backup`` prints about a place that does not protect the store."""
     if destination.same_disk is None:
-        return ["This backup is in memory or inside a container, and ends with it. Also make one on a disk."]
+        return [
+            "This backup is in memory or inside a container, so it is only temporary. Make another one on "
+            "a disk."
+        ]
     if destination.same_disk:
-        return ["This backup is on the same disk as the store, and is lost with it. Also make one elsewhere."]
+        return [
+            "This backup is on the same disk as the store, and would be lost with it. Make another one "
+            "elsewhere."
+        ]
     return []
 
 

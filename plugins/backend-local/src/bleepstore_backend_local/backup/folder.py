@@ -62,7 +62,9 @@ def make_backup_folder(folder: Path) -> None:
     """Create a backup folder, or use an existing one. Raises CommandFailed if it contains other files."""
     if not is_present(folder / BACKUP_MARKER):
         if not is_empty(folder):
-            raise CommandFailed(f"{folder}: holds other things than a backup: name a new or an empty folder")
+            raise CommandFailed(
+                f"{folder}: holds other files and is not a backup: choose a new or empty folder"
+            )
         make_folder(folder)
         create_private(folder / BACKUP_MARKER)
 
@@ -116,7 +118,7 @@ def id_of_objects(objects: Path) -> str:
 def check_owner(database: Path) -> None:
     """Check that the server could read the files that this process writes. Raises CommandFailed."""
     if not is_own(database):
-        raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
+        raise CommandFailed(f"{database}: belongs to another user: run this as the server's user")
 
 
 def check_outside(folder: Path) -> None:
@@ -126,7 +128,7 @@ def check_outside(folder: Path) -> None:
     for parent in (real, *real.parents):
         if parent.name in names and any(is_present(parent.parent / mark) for mark in (STORE_ID, MARK)):
             raise CommandFailed(
-                f"{folder}: is inside {parent}, which belongs to a store: name another folder"
+                f"{folder}: is inside {parent}, which belongs to a store: choose another folder"
             )
 
 
@@ -134,8 +136,8 @@ def check_objects(objects: Path, store: str) -> None:
     """Check that a folder of objects belongs to the store. Raises CommandFailed."""
     if id_of_objects(objects) != store:
         raise CommandFailed(
-            f"{objects}: does not hold the objects of this store: mount its disk, or give the configuration "
-            "that names their directory or the cloud of a gateway with --config"
+            f"{objects}: does not hold the objects of this store: mount its disk, or use --config to pass "
+            "the configuration that sets their directory or the gateway's cloud"
         )
 
 
@@ -185,7 +187,7 @@ def check_names(database: Path) -> None:
     with contextlib.closing(connect(database, read_only=True)) as connection:
         bad_row = connection.execute(f"{wrong} LIMIT 1").fetchone()
     if bad_row is not None:
-        raise CommandFailed(f"{database}: was tampered with: it names the file {bad_row[0][:256]}")
+        raise CommandFailed(f"{database}: was tampered with: it refers to the file {bad_row[0][:256]}")
 
 
 def create_private(path: Path) -> None:

@@ -53,8 +53,8 @@ async def keep_good_data(folder: Path, new: Path, damaged: Sequence[Holder]) -> 
     if await asyncio.to_thread(_loses_version, earlier, new, written_since):
         kept = await keep_state(folder, days=None)
         lines.append(
-            f"The previous backup has earlier versions of these objects. It is kept in {kept}: "
-            "remove this folder when you do not need it any more."
+            f"The previous backup contains earlier versions of these objects. It is kept in {kept}: remove "
+            "this folder when you no longer need it."
         )
     return lines
 

@@ -223,7 +223,7 @@ async def _check_disks(store: LocalBackend) -> None:
     for disk in await store.disks():
         if disk.fault and disk.state != "drained":
             raise CommandFailed(
-                f"the disk {disk.path} {disk.fault}, so nothing was restored: mount it, or give it up with "
+                f"the disk {disk.path} {disk.fault}, so nothing was restored: mount it, or abandon it with "
                 f"`bleepstore disks forget DIR {shlex.quote(disk.path)}`, and run this again"
             )
 
@@ -245,7 +245,7 @@ def _print(
     document = {"directory": str(directory), "files": files.restored, "bytes": files.restored_bytes}
     lines = [*keys.lines, *(() if as_json else _lines(files, holders))]
     text = f"{directory}: {counted(files.restored, 'file')} restored ({format_bytes(files.restored_bytes)})"
-    text += f", {counted(small, 'small object')} mended" if small else ""
+    text += f", {counted(small, 'small object')} repaired" if small else ""
     facts = {
         "small_objects": small,
         "lacking": lacking,
@@ -261,8 +261,10 @@ def _lines(files: MissingFiles, holders: Sequence[Holder]) -> Iterator[str]:
     if holders:
         objects = {(holder.bucket, holder.key, holder.version, holder.upload) for holder in holders}
         yield (
-            f"{counted(len(objects), 'object')} cannot be read: "
-            "try another backup, or upload them again or delete them."
+            f"{counted(len(objects), 'object')} cannot be read: try another backup, upload them again, or "
+            "delete them."
         )
     if any(HIDDEN in holder.bucket.strip(HIDDEN) for holder in holders):
-        yield "BUCKET@NAME is a snapshot, which cannot be changed: `bleepstore snapshot remove` removes it."
+        yield (
+            "BUCKET@NAME is a snapshot, which cannot be changed: remove it with `bleepstore snapshot remove`."
+        )

@@ -31,7 +31,7 @@ def usable_states(folder: Path) -> Iterator[Path]:
         try:
             check_backup_files(state.path, to_restore=True)
         except MetadataFailed as fault:
-            print_error(f"{state.path} is skipped: {fault}")
+            print_error(f"{state.path} was skipped: {fault}")
         else:
             yield state.path
 
@@ -43,7 +43,7 @@ def databases_in_folder(folder: Path) -> SavedDatabases:
                 try:
                     check_schema(state / DATABASE)
                 except MetadataFailed as fault:
-                    print_error(f"{state} is skipped: {fault}")
+                    print_error(f"{state} was skipped: {fault}")
                 else:
                     yield str(state), state / DATABASE
 
@@ -63,7 +63,7 @@ async def repair_inline(repair: InlineMending, saved: SavedDatabases) -> None:
                     await repair.take_from(backup[1])
             except MetadataBusy as error:
                 raise CommandFailed(
-                    f"small objects cannot be mended now: {error}. Then run the same command again"
+                    f"small objects cannot be repaired now: {error}. Then run the same command again"
                 ) from error
 
 

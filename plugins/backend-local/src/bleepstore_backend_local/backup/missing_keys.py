@@ -61,14 +61,14 @@ async def restore_keys(services: Services, backups: SavedKeys) -> RestoredKeys:
     for id, row in broken.items():
         if not obstacles[id]:
             result.restored.append(id)
-            result.lines.append(f"The data key {id} is restored.")
+            result.lines.append(f"The data key {id} was restored.")
         elif row.is_fault:
             result.lacking.append(id)
-            result.lines.append(f"The data key {id} is {row.state}, and is not restored: {obstacles[id]}.")
+            result.lines.append(f"The data key {id} is {row.state} and was not restored: {obstacles[id]}.")
     if result.restored:
         result.lines.append(
-            "If the root key was replaced after the backup, put the earlier one in the last line of its "
-            "file, and run `bleepstore key rotate`."
+            "If the root key was replaced after the backup, add the old key as the last line of the root "
+            "key file, and run `bleepstore key rotate`."
         )
     return result
 
@@ -84,10 +84,10 @@ async def _obstacle(services: Services, row: KeyRow, saved: KeyRow, backup: str)
     if row.state == "missing":
         return f"stop the server and run `bleepstore salvage DIR NEW {backup}`"
     if saved.state == "unchecked":
-        return "its copy in the backup cannot be checked: give the configuration with its root key"
+        return "its copy in the backup cannot be checked: pass the configuration that sets its root key"
     if not row.key.provider and await tests.decrypts(row.key, newest=True):
         return (
-            "an earlier release has encrypted objects with the damaged key, which would be lost. Run "
-            "`bleepstore key rotate` and `bleepstore rekey` to save them, and then this command again"
+            "an earlier release encrypted objects with the damaged key, and they would be lost. Run "
+            "`bleepstore key rotate` and `bleepstore rekey` to save them, then run this command again"
         )
     return ""

@@ -15,8 +15,8 @@ from bleepstore.terminal import CommandFailed
 
 RETRY_TIME = 30.0
 """Seconds from the first error of a read to its last attempt."""
-AGAIN = "That does not mean that the backup is damaged. Correct the cause, and run the same command again"
-ONE_FILE = "If only this file can never be read, move it away: it then counts as missing"
+AGAIN = "This does not mean that the backup is damaged. Fix the cause and run the same command again"
+ONE_FILE = "If just this file is permanently unreadable, move it away so that it counts as missing"
 
 T = TypeVar("T")
 

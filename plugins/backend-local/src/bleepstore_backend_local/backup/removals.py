@@ -86,7 +86,9 @@ def find_removal(earlier: Path, new: Path) -> Removal:
 
         (is_behind,) = database.execute(_IS_BEHIND).fetchone()
         if is_behind or (removed.objects and _has_diverged(database)):
-            return Removal(removed, "The store was rolled back or restored, and lacks changes of its backup.")
+            return Removal(
+                removed, "The store was rolled back or restored, and lacks changes that its backup contains."
+            )
 
         loses_many_objects = removed.objects * LOSS_DIVISOR > before.objects
         loses_many_bytes = removed.bytes * LOSS_DIVISOR > before.bytes

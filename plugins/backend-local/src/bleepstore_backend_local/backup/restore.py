@@ -87,11 +87,12 @@ from bleepstore_backend_local.blobs.root_files import DISK_LIST
 RESCAN = "Before you start the gateway, update it from the cloud: "
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
 NOT_OF_GATEWAY = "is not the backup of a gateway: restore it with storage.backend: local"
-NOT_VERIFIED = "--verify has checked no objects, because this backup has only metadata."
+NOT_VERIFIED = "--verify checked no objects, because this backup contains only metadata."
 NOT_READ = "Without --verify, the content of the files was not checked. To check it: `bleepstore scrub`"
 UNKNOWN_EXCLUSIONS = (
-    "warning: the new store does not know the names that were excluded after this backup. Add an --exclude "
-    "for each at its first start, or those files are served, and lifecycle rules can delete them."
+    "warning: the new store does not know which names were excluded after this backup. Add an --exclude "
+    "for each when you first start it. Otherwise those files are served, and lifecycle rules can delete "
+    "them."
 )
 SHOWN = 20
 """Maximum number of users in the output."""
@@ -124,7 +125,7 @@ class NewStore:
 
         if objects is None and (options.missing or options.disk):
             is_folder = serves_folder or options.settings.storage.backend == "files"
-            reason = "This backup has only metadata" if is_folder else "A gateway has no files"
+            reason = "This backup contains only metadata" if is_folder else "A gateway has no files"
             raise CommandFailed(f"--missing and --disk need the backup of a local store. {reason}")
         if serves_folder and is_present(database.parent / OBJECTS):
             raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
@@ -157,8 +158,8 @@ class NewStore:
         if is_present(database):
             if not is_unused(database, self.objects, configured_buckets(self.settings)):
                 raise CommandFailed(
-                    f"{database}: there is a store already: restore into a new directory, or bring back only "
-                    "its lost files with --missing"
+                    f"{database}: a store already exists: restore into a new directory, or recover only its "
+                    "lost files with --missing"
                 )
             return
 
@@ -170,7 +171,8 @@ class NewStore:
         leftovers = files_with_data(database)
         if leftovers:
             raise CommandFailed(
-                f"{leftovers[0]}: is of a database that is gone: move {database}-* away first"
+                f"{leftovers[0]}: is left over from a database that no longer exists: move {database}-* "
+                "away first"
             )
 
     @contextlib.asynccontextmanager
@@ -228,7 +230,7 @@ class NewStore:
         file_calls.replace(temporary, self.database)
         sync_folder(self.directory)
 
-        lines = [f"The new store leaves out {item}, which this release does not create." for item in dropped]
+        lines = [f"The new store omits {item}, which this release does not create." for item in dropped]
         lines += precautions.lines()
         return [self.complete(line) for line in lines]
 
@@ -315,7 +317,7 @@ def _check_backup(folder: Path, *, metadata_only: bool) -> None:
 
     if not has_blobs:
         raise CommandFailed(
-            f"{folder}: has no {OBJECTS}/. For a gateway, give its configuration with --config"
+            f"{folder}: has no {OBJECTS}/. For a gateway, pass its configuration with --config"
         )
     check_names(backup)  # the name of a blob must not lead out of the store
 

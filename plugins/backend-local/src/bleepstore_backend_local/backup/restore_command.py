@@ -20,17 +20,22 @@ from bleepstore_backend_local.disks.timed_calls import TIMEOUT
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("backup", metavar="BACKUP", help="the folder of the backup, or the URL of backups")
+    parser.add_argument("backup", metavar="BACKUP", help="the backup folder or URL")
     add_point_options(parser)
     add_key_option(parser)
     how = parser.add_mutually_exclusive_group()
-    text = "bring back only the files and data keys that the existing store lacks, also while its server runs"
+    text = (
+        "restore only the files and data keys that the existing store is missing; its server may be running"
+    )
     how.add_argument("--missing", action="store_true", help=text)
-    text = "create the store with this further disk, and spread the files (repeatable)"
+    text = "create the store with this additional disk, and spread the files across all disks (repeatable)"
     how.add_argument("--disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
-    text = "read and check all restored data; with --missing, all files of the store"
+    text = "read and check all restored data; with --missing, all files in the store"
     parser.add_argument("--verify", action="store_true", help=text)
-    text = "create a store that sends nothing out, expires nothing, and only reads a served folder or a cloud"
+    text = (
+        "make a test restore: the new store sends nothing out, expires nothing, and never writes to a "
+        "served folder or a cloud"
+    )
     parser.add_argument("--trial", action="store_true", help=text)
     add_json_option(parser)
     parser.set_defaults(arrange=_check_order)

@@ -35,18 +35,18 @@ class RestoredDamage(NamedTuple):
         """
         if not (objects := {*map(describe_holder, self.holders)}):
             return
-        yield f"{counted(len(objects), 'object')} of {backup} cannot be read:"
+        yield f"{counted(len(objects), 'object')} in {backup} cannot be read:"
         lines = {f"  {describe_holder(holder)}: {self._place_of(holder)}": None for holder in self.holders}
         yield from lines
         if self.intact_in:
-            yield "To take the intact ones from there, run:"
+            yield "To restore the intact copies, run:"
         else:
-            yield "If the backup gets their files back, run:"
+            yield "If you can put their files back into the backup, run:"
         yield f"  {command}"
 
     def _place_of(self, holder: Holder) -> str:
         if backup := self.intact_in.get(holder.blob):
-            return f"{backup} is the last one that has it intact"
+            return f"{backup} has the most recent intact copy"
         return "no intact copy was found"
 
     async def record(

@@ -29,7 +29,7 @@ def check_disks(root: Path, store: str, folders: Sequence[Path]) -> None:
         in_time(check_usable, folder)
     for disk, mark in _marks(root):
         if mark.store != store and has_blobs(Path(disk.path)):
-            raise CommandFailed(f"{disk.path}: has files of another store: restore into a new directory")
+            raise CommandFailed(f"{disk.path}: contains another store's files: restore into a new directory")
 
 
 def attach_disks(root: Path, folders: Sequence[Path]) -> None:

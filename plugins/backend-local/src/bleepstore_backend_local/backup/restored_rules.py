@@ -14,14 +14,14 @@ from bleepstore.sqlite.snapshot import SnapshotEngine
 from bleepstore.terminal import counted, format_time, printable
 from bleepstore.upkeep.stored_rules import DOCUMENTS, stored_rules
 
-REPLICATES = "Replication continues at the start, and also sends the deletes of this store:"
+REPLICATES = "Replication resumes at startup, and also replicates this store's deletes:"
 EXPIRES = "Lifecycle rules that expire objects, now or later:"
 EXPIRES_REAL_FILES = (
     "Lifecycle rules that expire objects, now or later. They delete the real files in the {}:"
 )
 ONLY_A_TEST = (
-    "If this is a test, or the original store still runs, do not start this store. Restore into another "
-    "directory with --trial."
+    "If this is a test, or the original store is still running, do not start this store. Restore into "
+    "another directory with --trial."
 )
 _ALL = (1 << 31) - 1
 
@@ -45,7 +45,7 @@ async def acting_rules(database: Path, shared_place: str | None) -> Sequence[str
                 except Exception as error:  # a damaged rule must not hide the others
                     faults.append(f"The rules of {bucket.name} cannot be read: {error}")
     except Exception as error:  # nor may it prevent a restore
-        faults.append(f"The rules for replication and expiry cannot be read: {error}")
+        faults.append(f"The replication and expiration rules cannot be read: {error}")
     finally:
         await metadata.stop()
     expires = EXPIRES if shared_place is None else EXPIRES_REAL_FILES.format(shared_place)

@@ -31,13 +31,13 @@ from bleepstore_backend_local.backup.destination import (
 )
 from bleepstore_backend_local.backup.folder import DATABASE, check_owner, failures, store_id
 
-INCOMPLETE = "some objects or keys are damaged or missing, and its output lists them"
+INCOMPLETE = "some objects or keys are damaged or missing; the command's output lists them"
 
 
 def add_destination_options(parser: ArgumentParser) -> None:
-    text = "write to DEST although its disk seems not to be mounted"
+    text = "write to DEST even if its disk does not appear to be mounted"
     parser.add_argument("--allow-unmounted", action="store_true", help=text)
-    text = "copy nothing, and record that backups to DEST and the folders in it have ended on purpose"
+    text = "copy nothing; record that you have stopped backing up to DEST and its subfolders"
     parser.add_argument("--ended", action="store_true", help=text)
 
 
@@ -109,7 +109,7 @@ async def record_damage(options: Namespace, node: Services | None, blobs: Sequen
         ):
             await record_damaged_blobs(services, blobs)
     except (CommandFailed, MetadataUnavailable) as error:
-        print_error(f"the damaged objects are not recorded for `bleepstore status`: {error}")
+        print_error(f"the damaged objects could not be recorded for `bleepstore status`: {error}")
 
 
 def end_backups(options: Namespace, given: str, database: Path) -> int:
@@ -122,9 +122,12 @@ def end_backups(options: Namespace, given: str, database: Path) -> int:
     # A store that was copied from another system has places that are not absolute paths here.
     place = given if any(run.place == given for run in runs) else place_of(given)
     if not any(Path(run.place).is_relative_to(place) for run in runs):
-        raise CommandFailed(f"{place}: no backup to this place is recorded here: {_known_places(runs)}")
+        raise CommandFailed(f"{place}: no backup to this destination is recorded here: {_known_places(runs)}")
     record_end(database.parent, place)
-    line = f"{place}: backups to this place have ended. No file was removed, and a new backup resumes them."
+    line = (
+        f"{place}: backups to this destination have ended. No files were removed, and a new backup resumes "
+        "them."
+    )
     print_outcome({"directory": place, "ended": True}, line, as_json=options.json)
     return DONE
 
@@ -133,4 +136,4 @@ def _known_places(runs: Sequence[BackupRun]) -> str:
     places = list(dict.fromkeys(run.place for run in reversed(runs) if run.outcome != "ended"))
     if not places:
         return "in a cluster, run the command on the node that made the backups"
-    return f"the latest places are {', '.join(places[:3])}"
+    return f"the most recent destinations are {', '.join(places[:3])}"

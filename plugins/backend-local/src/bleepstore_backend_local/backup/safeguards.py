@@ -60,7 +60,10 @@ MAX_DAYS = 36_500
 
 
 def add_keep_option(parser: ArgumentParser) -> None:
-    text = f"keep the previous state this long if much is removed from it; 0: never (default: {KEEP_DAYS})"
+    text = (
+        "how long to keep the previous state when a run removes a lot of data; 0 keeps none (default: "
+        f"{KEEP_DAYS})"
+    )
     parser.add_argument("--keep-days", metavar="DAYS", type=_days, help=text)
 
 
@@ -145,8 +148,8 @@ class Safeguards:
             # With a clock that is far ahead, a state would seem expired while it is still needed.
             if await asyncio.to_thread(has_clock_jumped, store_database):
                 self._line.say(
-                    f"{state.path}: has expired, but stays, because the clock is far from the last time that "
-                    "the store knows. If it is right, start the server and run "
+                    f"{state.path}: has expired, but was kept, because the clock is far from the last time "
+                    "recorded in the store. If the clock is correct, start the server and run "
                     "`bleepstore admin confirm-clock`."
                 )
                 continue
@@ -154,10 +157,10 @@ class Safeguards:
             try:
                 await asyncio.to_thread(remove_state, state.path)
             except CommandFailed:
-                self._line.say(f"{state.path}: has expired, but is in use. A later run removes it.")
+                self._line.say(f"{state.path}: has expired, but is in use. A later run will remove it.")
             else:
                 self._expired.append(state.path)
-                self._line.say(f"{state.path}: has expired, and is removed.")
+                self._line.say(f"{state.path}: has expired and was removed.")
 
     async def keep_state_before_loss(self, new_database: Path) -> None:
         """Keep the backup as an earlier state if replacing its database with the new one is a loss."""
@@ -179,9 +182,9 @@ class Safeguards:
             if removed is not None and removed.objects:
                 facts = f"The run would remove {removed}. "
             raise CommandFailed(
-                f"{self._folder}: has no room to keep its previous state, so it was not updated and nothing "
-                f"was removed. {facts}{self._removal.loss} Free some space, use another folder, or accept "
-                "the loss with --keep-days 0"
+                f"{self._folder}: has too little free space to keep its previous state, so it was not "
+                f"updated and nothing was removed. {facts}{self._removal.loss} Free some space, use another "
+                "folder, or accept the loss with --keep-days 0"
             ) from error
 
     async def keep_intact_keys(self, new_database: Path) -> None:
@@ -219,15 +222,15 @@ class Safeguards:
         except (CommandFailed, MetadataFailed, OSError, sqlite3.Error, UnicodeError) as error:
             self._has_outdated_state = True
             self._state_lines.append(
-                f"{state}: may still have old forms of data keys ({error}). Run the backup again, or "
+                f"{state}: may still contain old forms of data keys ({error}). Run the backup again, or "
                 "remove this folder."
             )
             return
 
         if old_forms:
             self._state_lines.append(
-                f"{state}: keeps the old form of {counted(old_forms, 'data key')}, for which the store "
-                "has no new one. Keep the root key of that time as long as you keep this folder."
+                f"{state}: keeps the old form of {counted(old_forms, 'data key')}, for which the store has "
+                "no new one. Keep the old root key for as long as you keep this folder."
             )
 
     @property
@@ -252,7 +255,7 @@ class Safeguards:
 
         removed, loss = self._removal  # `loss` is a sentence with the reason, or empty
         if removed is not None and removed.objects:
-            yield f"Removed from the backup, because the store has deleted or replaced them: {removed}."
+            yield f"Removed from the backup, because they were deleted or replaced in the store: {removed}."
 
         if self._kept is not None:
             yield from self._kept_lines(self._kept, loss)

@@ -74,7 +74,7 @@ async def check_restored_keys(
     rows = await keys_of_backup(folder, settings, blobs)
     lines = [
         f"The data key {row.key.id} is {row.state} in the backup, so its objects cannot be read: restore "
-        "another backup, or take only the key from one with `bleepstore restore DIR OTHER --missing`."
+        "another backup, or restore only the key from one with `bleepstore restore DIR OTHER --missing`."
         for row in rows
         if row.is_fault
     ]
@@ -147,7 +147,9 @@ def _kept_line(row: KeyRow, folder: Path) -> str:
     remedy = f"run `bleepstore restore DIR {backup} --missing`"
     if row.state == "missing":
         remedy = f"stop the server and run `bleepstore salvage DIR NEW --backup {backup}`"
-    return f"The data key {row.key.id} is {row.state} in the store, so the backup keeps its own: {remedy}."
+    return (
+        f"The data key {row.key.id} is {row.state} in the store, so the backup keeps its own copy: {remedy}."
+    )
 
 
 def _lost_line(row: KeyRow) -> str:

@@ -29,25 +29,27 @@ class BackupSettings:
     key_file: Path | None = setting(
         None, "The key that encrypts the backups, from `bleepstore key create`. Keep a copy elsewhere."
     )
-    every: Duration = setting(_HOURLY, "Time between two backups. With `at`, whole days, and by default 1d.")
-    at: str = setting("", "Time of day of the backups, such as 03:00, in the time zone of the server.")
+    every: Duration = setting(
+        _HOURLY, "Time between backups. With `at`, it must be whole days and defaults to 1d."
+    )
+    at: str = setting("", "Time of day for backups, such as 03:00, in the server's time zone.")
     keep: Duration = setting(
         Duration(30 * DAY),
-        "Keep the last backup of each day, and each one before a large loss, for this long.",
+        "How long to keep the last backup of each day, and the last backup before each large loss.",
     )
     check_share: str = setting(
         "",
-        "How much of the target the check reads each day, such as 5% or 1/30. 0% only compares the listing. "
-        "By default 1/30, but except at file:// at most 100 MB.",
+        "How much of the target the check reads each day, such as 5% or 1/30. 0% only compares the "
+        "listing. The default is 1/30, capped at 100 MB unless the target is a file:// URL.",
     )
     include_keys: bool = setting(
-        True, "Put the key file of the users and the root keys into each backup, encrypted like the rest."
+        True, "Include the users' key file and the root keys in each backup, encrypted like the rest."
     )
 
     def __post_init__(self) -> None:
         """Validate the settings. Raises ValueError."""
         if self.to and self.key_file is None:
-            raise ValueError("set key_file too; `bleepstore key create FILE` creates one")
+            raise ValueError("key_file is also required; `bleepstore key create FILE` creates one")
         if self.every < 1000:
             raise ValueError("every: must be at least 1s")
         if self.keep < DAY:
@@ -86,5 +88,5 @@ def spelling_of(url: str) -> str:
 
 
 def add_key_option(parser: ArgumentParser) -> None:
-    text = "with a URL: the key of the backups (default: backup.key_file)"
+    text = "with a URL: the file with the backup key (default: backup.key_file)"
     parser.add_argument("--key-file", metavar="FILE", type=Path, help=text)

@@ -11,8 +11,9 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backup.folder import id_of_objects
 
 TRIAL = (
-    "This store is a trial for good: it sends nothing out, expires nothing, only reads a served folder or "
-    "a cloud, and joins no cluster. For a real recovery, restore into another directory without --trial."
+    "This store is permanently marked as a test restore: it sends nothing out, expires nothing, never "
+    "writes to a served folder or a cloud, and cannot join a cluster. For a real recovery, restore into "
+    "another directory without --trial."
 )
 FREE_PORTS = " --port 0 --console-address 127.0.0.1:0"
 """The options with which a trial starts next to its original."""
@@ -29,7 +30,9 @@ def is_trial_restore(database: Path, objects: Path | None, *, requested: bool) -
     has_lost_database = not is_present(database) and is_present(database.parent / "status")
     is_new_trial = requested and not has_begun
     if is_new_trial and has_lost_database and objects is not None and id_of_objects(objects):
-        raise CommandFailed(f"{objects}: has the files of a real store: restore a trial into a new directory")
+        raise CommandFailed(
+            f"{objects}: contains the files of a real store: make the test restore in a new directory"
+        )
     return has_begun or requested
 
 

@@ -30,10 +30,10 @@ class UnusedFiles(NamedTuple):
         if not self.files:
             return ()
         return (
-            f"Not used: {counted(self.files, 'file')} ({format_bytes(self.size)}) on the further disks, "
-            "probably of objects that are newer than the backup.",
-            "To get these objects, run `bleepstore salvage DIR NEW` before you start the server, and serve "
-            "NEW. It puts them into the bucket lost-and-found.",
+            f"Not used: {counted(self.files, 'file')} ({format_bytes(self.size)}) on the additional disks, "
+            "probably from objects that are newer than the backup.",
+            "To recover these objects, run `bleepstore salvage DIR NEW` before you start the server, and "
+            "serve NEW. They will be in the bucket lost-and-found.",
         )
 
 

@@ -133,8 +133,8 @@ class BlobFolder:
         if not self._refused_direct_writes:
             self._refused_direct_writes = True
             log.info(
-                "%s: the file system refuses direct writes (storage.local.direct_write_size): large uploads "
-                "use the page cache, which needs more processor time",
+                "%s: the file system refuses direct writes (storage.local.direct_write_size): large "
+                "uploads use the page cache, which takes more CPU time",
                 self._root,
             )
 
@@ -213,8 +213,9 @@ class BlobFolder:
             if not self.label_failed:
                 self.label_failed = True
                 log.warning(
-                    "%s: a file cannot get an extended attribute (%s): objects are not affected, but if "
-                    "metadata.db is damaged, `bleepstore salvage` cannot tell the key of such a file",
+                    "%s: cannot set an extended attribute on a file (%s): objects are not affected, but if "
+                    "metadata.db is damaged, `bleepstore salvage` cannot determine the object key of such "
+                    "a file",
                     self._root,
                     error.strerror or error,
                 )

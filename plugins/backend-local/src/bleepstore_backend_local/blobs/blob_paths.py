@@ -33,4 +33,4 @@ def temporary_path(root: str, name: str) -> str:
 
 
 def invalid_name(name: object) -> str:
-    return f"{name!r:.256} is not the name of a blob"
+    return f"{name!r:.256} is not a valid blob name"

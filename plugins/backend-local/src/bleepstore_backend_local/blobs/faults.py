@@ -14,8 +14,8 @@ TOO_MANY_FILES = frozenset({errno.EMFILE, errno.ENFILE})
 _IN_USE = (32, 33)
 """The errors of Windows for a file that another program, such as a virus scanner, has opened or locked."""
 TWO_MOUNTS = (
-    "is on another mount than the folder tmp next to it, so large uploads cannot be stored: mount the disk "
-    "at the folder that contains both, and move the files there; mergerfs needs ignorepponrename=true"
+    "is on a different mount from the tmp folder next to it, so large uploads cannot be stored: mount the "
+    "disk at the folder that contains both, and move the files there; mergerfs needs ignorepponrename=true"
 )
 
 

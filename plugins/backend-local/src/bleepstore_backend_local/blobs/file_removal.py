@@ -213,7 +213,7 @@ def _has_space(file: int | Path) -> bool:
 def _file_system(device: int) -> str:
     """The type of the file system on a device (proc_pid_mountinfo(5)). Raises OSError except on Linux."""
     if not hasattr(os, "major"):
-        raise OSError("this system has no numbers of devices")
+        raise OSError("this system has no device numbers")
     number = f"{os.major(device)}:{os.minor(device)}".encode()
     for line in Path("/proc/self/mountinfo").read_bytes().split(b"\n"):
         # ID PARENT MAJOR:MINOR ROOT MOUNT_POINT OPTIONS... - TYPE SOURCE OPTIONS

@@ -102,14 +102,14 @@ def data_size(length: int) -> int:
 def read_trailer(trailer: bytes, size: int, blob: str) -> array[int]:
     """The block checksums in a trailer. Raises Damaged if the trailer is not valid for this blob."""
     if len(trailer) != trailer_size(size):
-        raise Damaged(f"blob {blob} is cut short")
+        raise Damaged(f"blob {blob} is truncated")
     table = trailer[: -FOOTER.size]
     footer = trailer[-FOOTER.size :]
     stored, block, version, proof, magic = FOOTER.unpack(footer)
     if magic != MAGIC or (stored, block) != (size, BLOCK) or not 0 < version <= VERSION:
         raise Damaged(f"blob {blob} has no trailer of this format")
     if proof != _proof(table, size, version, blob):
-        raise Damaged(f"the trailer of blob {blob} is not what was written")
+        raise Damaged(f"the trailer of blob {blob} does not match its checksum")
     sums = array("I")
     sums.frombytes(table)
     return _little(sums)
@@ -120,7 +120,7 @@ def check_blocks(data: Buffer, first: int, sums: array[int], blob: str) -> None:
     view = memoryview(data)
     for n, at in enumerate(range(0, len(view), BLOCK), first):
         if crc32c(view[at : at + BLOCK], 0) != sums[n]:
-            raise Damaged(f"block {n} of blob {blob} is not what was written")
+            raise Damaged(f"block {n} of blob {blob} does not match its checksum")
 
 
 def _proof(table: bytes, size: int, version: int, blob: str) -> int:

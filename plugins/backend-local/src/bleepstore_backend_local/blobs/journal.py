@@ -87,7 +87,7 @@ class Journal:
             try:
                 file_calls.pwrite(self._file, _FREE, slot * WIDTH)
             except OSError as error:
-                log.warning("blob %s stays in %s: %s", blob, self._path, error.strerror)
+                log.warning("blob %s remains in %s: %s", blob, self._path, error.strerror)
                 return
 
             del slots[0]

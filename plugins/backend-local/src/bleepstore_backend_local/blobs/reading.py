@@ -165,7 +165,7 @@ class LocalReader(BlobReader):
         with faults(self._blob.name):
             data = file_calls.pread(self._file, length, at)
         if len(data) != length:
-            raise Damaged(f"blob {self._blob.name} is cut short")
+            raise Damaged(f"blob {self._blob.name} is truncated")
         return self._checked(data, at)
 
     def _read_in_thread(self, at: int) -> asyncio.Future[bytes]:

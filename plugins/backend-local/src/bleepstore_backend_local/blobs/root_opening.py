@@ -66,14 +66,15 @@ def identify_root(root: Path, store_id: str, *, fresh: bool, durable: bool) -> N
             raise StoreMismatch(f"{root}: contains blobs, but no file {STORE_ID}") from None
         if not fresh:
             raise StoreMismatch(
-                f"{root}: does not hold the store {store_id} of the metadata; is its disk mounted?"
+                f"{root}: does not hold the store {store_id} that the metadata describes; is its disk "
+                "mounted?"
             ) from None
         write_file(path, id_line(store_id, ONE_DISK).encode(), durable=durable)
         return
     if stored == id_line(store_id, SEVERAL_DISKS) and not is_present(root / DISK_LIST):
         raise StoreMismatch(
-            f"{root}: has format {SEVERAL_DISKS} (several disks), but no file {DISK_LIST}: "
-            "run `bleepstore disks add` for each further disk"
+            f"{root}: has format {SEVERAL_DISKS} (several disks), but no file {DISK_LIST}: run "
+            "`bleepstore disks add` for each additional disk"
         )
     if stored in (id_line(store_id, ONE_DISK), id_line(store_id, SEVERAL_DISKS)):
         return
@@ -82,7 +83,7 @@ def identify_root(root: Path, store_id: str, *, fresh: bool, durable: bool) -> N
         raise StoreMismatch(
             f"{root}: has format {version.strip()}, but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
         )
-    reason = "the metadata is new" if fresh else "the metadata is another store's"
+    reason = "the metadata is new" if fresh else "the metadata belongs to another store"
     raise StoreMismatch(f"{root}: belongs to store {name}, not to {store_id}: {reason}")
 
 

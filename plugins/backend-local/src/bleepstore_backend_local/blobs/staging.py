@@ -241,7 +241,7 @@ class LocalStaged(StagedBlob):
         try:
             await self._backend.clean_up(self._remove)
         except Unavailable:
-            log.warning("blob %s is not removed before the next start", self.name)
+            log.warning("blob %s will not be removed until the next startup", self.name)
 
     def _remove(self) -> None:
         try:
@@ -253,7 +253,7 @@ class LocalStaged(StagedBlob):
             if self._path is not None:
                 self._backend.remover.remove(Path(self._path))
         except OSError as error:
-            log.warning("blob %s is not removed before the next start: %s", self.name, error.strerror)
+            log.warning("blob %s will not be removed until the next startup: %s", self.name, error.strerror)
         else:
             # Only after the removal: a file that remains is found by its journal entry.
             self._leave()

@@ -32,11 +32,11 @@ from bleepstore_backend_local.disks.timed_calls import TIMEOUT, in_time
 
 RESULTS = {
     "added": "added with {free} free. New files go to the least full disk",
-    "returned": "added again, and its files count again. `{scrub}` ends the problems of their objects, and "
-    "moves the files of deleted objects to trash/",
-    "moved": "is the new path of a disk of this store, which is active",
-    "marked": "has its mark again. Check its files with `{scrub}`",
-    "activated": "is active again, and gets new files",
+    "returned": "added again, and its files are available again. `{scrub}` clears the problems reported "
+    "for their objects, and moves the files of deleted objects to trash/",
+    "moved": "is the new path of one of this store's disks, which is active",
+    "marked": "its marker file was restored. Check its files with `{scrub}`",
+    "activated": "is active again, and accepts new files",
     "unchanged": "is already an active disk of this store",
 }
 NEW_FORMAT = "Before a downgrade, drain and forget this disk: older releases may not open the store with it."
@@ -45,8 +45,8 @@ NEW_FORMAT = "Before a downgrade, drain and forget this disk: older releases may
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Use a further disk for new files, while the server runs or not. For a disk that the store already "
-        "has, this ends a drain, records a new path, or rebuilds a lost list of disks."
+        "Add a disk for new files, whether or not the server is running. For a disk that the store already "
+        "has, this cancels a drain, records a new path, or rebuilds a lost disk list."
     )
     add_disk_argument(parser, "an empty folder on the new disk, such as its mount point")
 
@@ -58,7 +58,9 @@ def run(options: Namespace) -> int:
     folder = options.disk
     TIMEOUT.set(disk_timeout(options.settings))
     if (root.parent / BACKUP_MARKER).exists():
-        raise CommandFailed(f"{root.parent}: is a backup, which has one folder: name the data directory")
+        raise CommandFailed(
+            f"{root.parent}: is a backup, which cannot span several disks: specify the data directory"
+        )
     with failures(folder):
         earlier_format = identity(root)[1]
         is_new = preview_addition(root, folder, is_node=is_node(options)).change == "added"
@@ -86,8 +88,8 @@ def _handed_over(folder: Path, root: Path) -> Iterator[None]:
     with as_owner(root):
         if not os.access(folder, os.F_OK, effective_ids=True):
             raise CommandFailed(
-                f"{folder}: the user {owner[0]} of the server cannot reach it: allow this user to enter the "
-                "folders above it"
+                f"{folder}: the server's user {owner[0]} cannot reach it: give this user access to its "
+                "parent folders"
             )
     with contextlib.suppress(PermissionError):  # NFS and FAT. The folder may be writable as it is
         os.chown(folder, *owner)
@@ -111,11 +113,12 @@ def _rebuilding(options: Namespace, root: Path, addition: Addition) -> list[str]
     if not addition.rebuilt:
         return []
     paths = ", ".join(disk.path or str(root) for disk in addition.disks)
-    lines = [f"{root / DISK_LIST} is rebuilt with these active disks: {paths}."]
+    lines = [f"{root / DISK_LIST} was rebuilt with these active disks: {paths}."]
     if addition.rebuilt == "from the mark":
         lines.append(
-            "If the store had more disks, add them before you start the server, or it reports their files as "
-            f"missing. `{command_line(options, 'scrub', '--quick')}` shows whether all files are found."
+            "If the store had more disks, add them before you start the server, or it will report their "
+            f"files as missing. `{command_line(options, 'scrub', '--quick')}` shows whether all files are "
+            "found."
         )
     return lines
 

@@ -70,7 +70,7 @@ def _locked_folder(folder: Path) -> Iterator[None]:
     try:
         with contextlib.suppress(OSError):  # NFS locks only files, and a lock file would make it not empty
             if not lock(descriptor):
-                raise FolderRefused(folder, "is locked: another store is adding it at this moment")
+                raise FolderRefused(folder, "is locked: another store is currently adding it")
         yield
     finally:
         os.close(descriptor)

@@ -49,8 +49,8 @@ def plan_addition(root: Path, folder: Path, *, is_node: bool = False) -> Additio
     if not known and _mark_of(folder) is None:
         raise FolderRefused(
             folder,
-            f"is not a further disk of this store, whose file {root / DISK_LIST} is lost or damaged: first "
-            "add each further disk that the store had",
+            f"is not an additional disk of this store, whose file {root / DISK_LIST} is lost or damaged: "
+            "first add each additional disk that the store had",
         )
     addition = _plan(root, folder, listed, is_node=is_node)
     return replace(addition, rebuilt="from the record" if known else "from the mark")
@@ -77,8 +77,8 @@ def _plan_further(
     if at_path is not None and mark is None and not in_time(has_files, folder):
         raise FolderRefused(
             folder,
-            "is listed, but its disk is not mounted: mount it. To replace a dead disk, first give it up with "
-            "`bleepstore disks forget`",
+            "is listed, but its disk is not mounted: mount it. To replace a dead disk, first abandon it "
+            "with `bleepstore disks forget`",
         )
     others = (path for disk, path in paths.items() if mark is None or disk.id != mark.disk)
     check_separate(folder, real, others)
@@ -103,10 +103,10 @@ def _check_owner(
     Raises FolderRefused. The nodes of a cluster have one store id, and often the same paths.
     """
     if mark.store != identity(root)[0] or mark.disk == FIRST:
-        raise FolderRefused(folder, f"is a disk of another store (in {mark.root}): name an empty folder")
+        raise FolderRefused(folder, f"is a disk of another store (in {mark.root}): choose an empty folder")
     if has_other_owner(mark, root):
         raise FolderRefused(
-            folder, f"is a disk of {mark.root}, another node or a copy of this store: name an empty folder"
+            folder, f"is a disk of {mark.root}, another node or a copy of this store: choose an empty folder"
         )
     known = known_disks(root)
     if not known and intact_list(root) is None:
@@ -115,7 +115,7 @@ def _check_owner(
     if not is_known and (is_node or mark.root != str(root)):
         raise FolderRefused(
             folder,
-            f"is a disk of another node or a copy of this store (in {mark.root}): name an empty folder",
+            f"is a disk of another node or a copy of this store (in {mark.root}): choose an empty folder",
         )
 
 

@@ -47,11 +47,13 @@ from bleepstore_backend_local.disks.moving.disk_content import stored_files
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Move all files of a disk to the other disks, and wait until it is empty. `bleepstore disks add` "
+        "Move all files from a disk to the other disks, and wait until it is empty. `bleepstore disks add` "
         "cancels the drain. The exit code is 1 if files cannot be moved."
     )
-    add_disk_argument(parser, "the folder of the disk")
-    parser.add_argument("--no-wait", action="store_true", help="only begin the drain; the server does it")
+    add_disk_argument(parser, "the disk's folder")
+    parser.add_argument(
+        "--no-wait", action="store_true", help="start the drain and return; the server moves the files"
+    )
 
 
 def run(options: Namespace) -> int:
@@ -113,7 +115,10 @@ def _continuation(options: Namespace, root: Path) -> str:
     cancel = f"to cancel it, run `{command_line(options, 'disks add', options.disk)}`"
     if server_runs(root):
         return f"the drain continues in the server; {cancel}"
-    return f"the drain continues when the server starts, or in this command without --no-wait; {cancel}"
+    return (
+        "the drain continues when the server starts, or when you run this command without --no-wait; "
+        f"{cancel}"
+    )
 
 
 def _print_result(options: Namespace, root: Path, disk: ListedDisk) -> int:
@@ -143,7 +148,7 @@ def _drained_lines(options: Namespace, path: str, disk: ListedDisk, progress: Dr
         if more := progress.other_files - len(progress.other_paths):
             lines.append(f"  and {more:,} more")
     if disk.id == FIRST:
-        return [*lines, "Keep it mounted: it has the journal and the list of disks."]
+        return [*lines, "Keep it mounted: it holds the journal and the disk list."]
     forget = command_line(options, "disks forget", path)
     return [*lines, f"You can unmount it. To remove it from the list, run `{forget}`."]
 
@@ -178,13 +183,13 @@ async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: 
     if own and own + others > capacity:
         drains = f", other drains need {format_bytes(others)}" if others else ""
         raise CommandFailed(
-            f"{path}: its files need {format_bytes(own)}{drains}, and the other disks have room for "
-            f"{format_bytes(capacity)}, so {format_bytes(own + others - capacity)} are missing: {remedy}"
+            f"{path}: its files need {format_bytes(own)}{drains}, and the other disks have space for "
+            f"{format_bytes(capacity)}, so {format_bytes(own + others - capacity)} more is needed: {remedy}"
         )
     if largest > (most := max(capacities.values())):
         raise CommandFailed(
             f"{path}: its largest file needs {format_bytes(largest)}, and no other disk has space for more "
-            f"than {format_bytes(most)}, so {format_bytes(largest - most)} are missing: {remedy}"
+            f"than {format_bytes(most)}, so {format_bytes(largest - most)} more is needed: {remedy}"
         )
 
 

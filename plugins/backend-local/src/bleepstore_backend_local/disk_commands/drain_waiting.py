@@ -81,7 +81,7 @@ class DrainWatcher:
         state = next((disk.state for disk in read_list(self._root) if disk.id == self._id), None)
         if state not in ("draining", "drained"):
             cause = "forgotten" if state is None else "added again"
-            raise CommandFailed(f"{self._path}: the drain is cancelled, because the disk was {cause}")
+            raise CommandFailed(f"{self._path}: the drain was canceled because the disk was {cause}")
         progress = read_progress(self._root, self._id)
         now = time.monotonic()
         if progress.steps != self._progress.steps:
@@ -103,17 +103,20 @@ class DrainWatcher:
                 self._mover_seen_at = time.monotonic()
             elif time.monotonic() > self._mover_seen_at + PATIENCE:
                 raise CommandFailed(
-                    f"{self._path}: the running server moves no files: if it has an older release, restart "
-                    "it with this one, otherwise see its log. The disk stays in the state draining"
+                    f"{self._path}: the running server is not moving any files: if it runs an older "
+                    "release, restart it with this one; otherwise check its log. The disk remains in the "
+                    "draining state"
                 )
 
     def _show(self) -> None:
         progress = self._progress
         if progress.waiting:
             if progress.remedy or time.monotonic() > self._waiting_since + SHORT_WAIT:
-                self._say(f"the drain waits: {progress.waiting}. {progress.remedy}".rstrip())
+                self._say(f"the drain is waiting: {progress.waiting}. {progress.remedy}".rstrip())
         elif self._is_idle():
-            self._say("the drain reports no progress: a disk may hang or be full; see `bleepstore status`")
+            self._say(
+                "the drain reports no progress: a disk may be unresponsive or full; see `bleepstore status`"
+            )
         if progress.left_bytes is None:
             self._line.show("counting the files")
         else:

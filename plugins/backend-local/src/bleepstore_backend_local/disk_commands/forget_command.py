@@ -45,13 +45,13 @@ from bleepstore_backend_local.disks.list_changes import ONLY_FIRST, intact_list
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Remove a drained disk from the list, or give up a dead disk. For a dead disk the command lists the "
-        "objects that are lost, and asks before it changes anything."
+        "Remove a drained disk from the list, or abandon a dead disk. For a dead disk the command lists "
+        "the lost objects, and asks for confirmation before it changes anything."
     )
-    add_disk_argument(parser, "the path of the disk, see `bleepstore disks`")
-    text = "another dead disk to give up at the same time; can be repeated"
+    add_disk_argument(parser, "the disk's path, as shown by `bleepstore disks`")
+    text = "another dead disk to abandon at the same time (repeatable)"
     parser.add_argument("--also", action="append", default=[], type=disk_path, metavar="DISK", help=text)
-    parser.add_argument("--yes", action="store_true", help="do not ask for a confirmation")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
 
 
 def run(options: Namespace) -> int:
@@ -76,8 +76,8 @@ def run(options: Namespace) -> int:
             return asyncio.run(_give_up(options, root, named, lost))
         except sqlite3.Error as error:
             raise CommandFailed(
-                f"the lost objects cannot be listed ({error}): if the folder for temporary files is full, "
-                "set TMPDIR to another one"
+                f"the lost objects cannot be listed ({error}): if the temporary folder is full, set TMPDIR "
+                "to another one"
             ) from error
 
 
@@ -96,15 +96,15 @@ async def _give_up(options: Namespace, root: Path, dead: Sequence[ListedDisk], l
         paths = ", ".join(disk.path for disk in others)
         also = " ".join(f"--also {shlex.quote(disk.path)}" for disk in others)
         raise CommandFailed(
-            f"{paths}: is missing too, so it is not known which objects are lost: mount it, or give it up at "
-            f"the same time with {also}"
+            f"{paths}: is also missing, so the lost objects cannot be determined: mount it, or abandon it "
+            f"at the same time with {also}"
         )
     for holder in lost:
         _print_lost(holder, as_json=options.json)
     subject = " and ".join(f"{disk.path} {missing[disk.id]}" for disk in dead)
-    result = f"{subject}. Giving it up loses {_losses(lost) or 'no object'}"
-    if not options.yes and not confirm(f"{result}. Give it up?", f"{result}: confirm with --yes"):
-        print_error("cancelled; no disk was forgotten")
+    result = f"{subject}. Abandoning it loses {_losses(lost) or 'no object'}"
+    if not options.yes and not confirm(f"{result}. Abandon it?", f"{result}: confirm with --yes"):
+        print_error("canceled; no disk was forgotten")
         return FOUND
     forget_missing(root, ids, disks, missing)
     await _record(options, lost)
@@ -121,8 +121,8 @@ def _check_missing(options: Namespace, dead: Sequence[ListedDisk], missing: Coll
         steps = ("add", "drain") if disk.state == "drained" else ("drain",)
         commands = " and ".join(f"`{command_line(options, f'disks {step}', disk.path)}`" for step in steps)
         raise CommandFailed(
-            f"{disk.path}: is present and has files: move them to the other disks with {commands}. To give "
-            "up the files of a disk that fails, unmount it first"
+            f"{disk.path}: is present and has files: move them to the other disks with {commands}. To "
+            "abandon the files on a failing disk, unmount it first"
         )
 
 
@@ -141,9 +141,9 @@ async def _record(options: Namespace, lost: LostObjects) -> None:
         return
     try:
         async with options.open_store(shared=True) as services:
-            await record_damaged_blobs(services, blobs, "its file was on a disk that was given up")
+            await record_damaged_blobs(services, blobs, "its file was on a disk that was abandoned")
     except CommandFailed as error:
-        print_error(f"the lost objects are not recorded for `bleepstore status`: {error}")
+        print_error(f"the lost objects could not be recorded for `bleepstore status`: {error}")
 
 
 def _losses(lost: LostObjects) -> str:
@@ -166,14 +166,14 @@ def _print_lost(holder: Holder, *, as_json: bool) -> None:
 
 
 def _next_steps(options: Namespace, lost: LostObjects) -> list[str]:
-    lines = ["This node copies its files again from the other nodes."] if is_node(options) else []
+    lines = ["This node will copy its files back from the other nodes."] if is_node(options) else []
     if losses := _losses(lost):
         directory = shlex.quote(str(options.directory or "DIR"))
         restore = options.complete(f"`bleepstore restore {directory} BACKUP --missing`")
-        lines.append(f"Lost: {losses}. To bring back their files from a backup, run {restore}.")
+        lines.append(f"Lost: {losses}. To restore their files from a backup, run {restore}.")
     else:
-        lines.append("No object is lost.")
-    return [*lines, "If the disk works again, `bleepstore disks add` makes its files count again."]
+        lines.append("No objects were lost.")
+    return [*lines, "If the disk works again, `bleepstore disks add` makes its files available again."]
 
 
 def _print_end(

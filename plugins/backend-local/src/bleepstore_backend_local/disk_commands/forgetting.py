@@ -89,7 +89,7 @@ def forget_missing(
         same_list = [(disk.id, disk.path) for disk in disks] == [(disk.id, disk.path) for disk in searched]
         if not same_list or set(missing_disks(root, disks)) != set(missing):
             raise BackendFailed(
-                "a disk has come back, gone missing, or was added or forgotten in the meantime, so nothing "
-                "was changed: check `bleepstore disks`, and run the command again"
+                "a disk came back, went missing, or was added or forgotten in the meantime, so nothing was "
+                "changed: check `bleepstore disks`, and run the command again"
             )
         save_disks(root, [disk for disk in disks if disk.id not in dead])

@@ -19,7 +19,9 @@ from bleepstore_backend_local.disks.total_space import space_measures
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.description = "Show size, use and state of each disk. The exit code is 1 if a disk is missing."
+    parser.description = (
+        "Show the size, usage and state of each disk. The exit code is 1 if a disk is missing."
+    )
     add_json_option(parser)
 
 
@@ -38,7 +40,7 @@ def run(options: Namespace) -> int:
         rows = [(disk.path, *_cells(disk.size, disk.free), _state(disk, disks)) for disk in disks]
         heading = ("DISK", "SIZE", "USED", "FREE", "USE", "STATE")
         print_result(*table([heading, *rows, ("total", *_cells(size, free), "")]))
-        print_result(*(f"The drain of {path} waits: {reason}." for path, reason in waiting.items()))
+        print_result(*(f"The drain of {path} is waiting: {reason}." for path, reason in waiting.items()))
     return FOUND if any(map(is_missing, disks)) else DONE
 
 

@@ -120,8 +120,8 @@ class LossSearch:
                 await storage.in_flight()  # all nodes must answer it
         except Unavailable as fault:
             raise CommandFailed(
-                f"some files are on no node that answers, and another node may have them ({fault}): start "
-                "that node, or give it up with `bleepstore cluster remove`"
+                f"some files are not on any reachable node, and another node may have them ({fault}): start "
+                "that node, or abandon it with `bleepstore cluster remove`"
             ) from fault
         return absent
 

@@ -32,7 +32,7 @@ def add_disk_argument(parser: ArgumentParser, text: str) -> None:
 def disk_path(text: str) -> Path:
     """The absolute path in an argument. Raises CommandFailed."""
     if not text:  # an unset variable of a script is not the current folder
-        raise CommandFailed("DISK is empty: name the folder of the disk")
+        raise CommandFailed("DISK is empty: specify the disk's folder")
     return absolute(text)
 
 
@@ -53,10 +53,12 @@ def root_of(options: Namespace) -> Path:
         return absolute(root)
     database = getattr(settings.sections.get(f"metadata.{settings.metadata.engine}"), "path", None)
     if database is None or not database.exists():
-        raise CommandFailed(f"{database or root}: {NO_STORE}. The first start of the server creates a store")
+        raise CommandFailed(
+            f"{database or root}: {NO_STORE}. The server creates a store when it first starts"
+        )
     raise CommandFailed(
-        f"{root}: does not hold the objects of this store: mount its disk, or give the configuration that "
-        "names their directory with --config. A gateway has no disks"
+        f"{root}: does not hold the objects of this store: mount its disk, or use --config to pass the "
+        "configuration that sets their directory. A gateway has no disks"
     )
 
 
@@ -101,9 +103,7 @@ def as_owner(root: Path) -> Iterator[None]:
         yield
         return
     if os.geteuid() != 0:
-        raise CommandFailed(
-            f"{root}: belongs to another user: run this as the user of the server, or as root"
-        )
+        raise CommandFailed(f"{root}: belongs to another user: run this as the server's user, or as root")
     own_group = os.getegid()
     own_groups = os.getgroups()
     os.setgroups(_groups_of(user, group))

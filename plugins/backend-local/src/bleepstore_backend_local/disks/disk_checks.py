@@ -59,7 +59,7 @@ def _missing(disk: DiskStatus, *, has_target: bool) -> Problem:
         kind="disk-missing",
         subject=path,
         severity="critical",
-        text=f"The disk {path} {disk.fault}. Reads of files that are only there fail with 503. "
+        text=f"The disk {path} {disk.fault}. Reads of files stored only on this disk fail with 503. "
         + _writes(has_target),
         remedy=REMEDY_FOR_COPY if disk.fault.endswith(COPY) else remedy,
     )
@@ -67,14 +67,14 @@ def _missing(disk: DiskStatus, *, has_target: bool) -> Problem:
 
 def _unwritable(disk: DiskStatus, *, is_first: bool, has_target: bool) -> Problem:
     path = printable(disk.path)
-    effect = "It has the journal, so all writes can fail." if is_first else _writes(has_target)
+    effect = "It holds the journal, so all writes can fail." if is_first else _writes(has_target)
     return Problem(
         kind="disk-unwritable",
         subject=path,
         severity="warning" if has_target and not is_first else "critical",
         text=f"The disk {path} {disk.write_fault}. {effect}",
-        remedy="Read the log of the kernel, repair the file system, and mount it for writing. "
-        f"The user of the server must own the folders in {path}.",
+        remedy="Check the kernel log, repair the file system, and mount it read-write. "
+        f"The server's user must own the folders in {path}.",
     )
 
 
@@ -94,8 +94,8 @@ def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
         kind="disk-list-damaged",
         severity="critical",
         text=printable(
-            f"The list of disks {root}/{DISK_LIST} {fault}. The server still uses its last list, but writes "
-            "and new workers can fail, and the server cannot start again."
+            f"The disk list {root}/{DISK_LIST} {fault}. The server still uses its last list, but writes and "
+            "new workers can fail, and the server cannot start again."
         ),
         remedy=printable(f"Run `{command}`, which rebuilds the list."),
     )

@@ -111,7 +111,7 @@ class DiskFile(LocalStaged):
         super()._create()
         disk = self._backend
         if not isinstance(disk, FurtherDisk) and read_list(disk.root)[0].state != "active":
-            raise DiskRetired(f"the disk {disk.root} gets no new files")  # see FurtherDisk.create
+            raise DiskRetired(f"the disk {disk.root} accepts no new files")  # see FurtherDisk.create
         needed = space_for(self._size or 0)
         free = self._require(needed)
         if self._size and free < SCARCE * needed and allocate(self._file, needed):

@@ -69,8 +69,8 @@ def parse(root: Path | str, text: bytes | None) -> list[ListedDisk]:
         return list(_entries(text))
     except (ValueError, TypeError, LookupError) as error:
         raise BackendFailed(
-            f"{root}/{DISK_LIST}: is damaged ({error}): "
-            "rebuild it with `bleepstore disks add` for one of the further disks"
+            f"{root}/{DISK_LIST}: is damaged ({error}): rebuild it with `bleepstore disks add` for one of "
+            "the additional disks"
         ) from error
 
 

@@ -49,7 +49,7 @@ def _parse(text: bytes) -> Mark:
         members = json.loads(text)
         return Mark(store=str(members["store"]), disk=str(members["disk"]), root=str(members["root"]))
     except (TypeError, KeyError) as error:
-        raise ValueError(f"{MARK} has other members") from error
+        raise ValueError(f"{MARK} has unexpected fields") from error
 
 
 def why_missing(folder: Path | str, expected: Mark) -> str:

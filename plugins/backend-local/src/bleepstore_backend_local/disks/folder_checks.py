@@ -35,20 +35,20 @@ def check_usable(folder: Path) -> None:
     """Check that a folder exists, is writable, and is not part of a store. Raises FolderRefused, OSError."""
     resolved = Path(os.path.realpath(folder))
     if not (folder / MARK).exists() and (point := unmounted_above(resolved)) is not None:
-        raise FolderRefused(folder, f"{FSTAB} names a disk for {point}, which is not mounted: mount it")
+        raise FolderRefused(folder, f"{FSTAB} lists a disk for {point}, which is not mounted: mount it")
     if not folder.exists():
         raise FolderRefused(folder, "does not exist: mount the disk, or create the folder on it")
     if not folder.is_dir():
-        raise FolderRefused(folder, "is not a folder: name a folder on the disk, such as its mount point")
+        raise FolderRefused(folder, "is not a folder: choose a folder on the disk, such as its mount point")
     for name, kind in FOREIGN.items():
         if os.path.lexists(folder / name):
-            raise FolderRefused(folder, f"is {kind}: name an empty folder")
+            raise FolderRefused(folder, f"is {kind}: choose an empty folder")
     for parent in resolved.parents:
         for name, kind in ((BACKUP_MARKER, "backup"), (STORE_ID, "root_dir"), (MARK, "disk")):
             if os.path.lexists(parent / name):
-                raise FolderRefused(folder, f"is inside the {kind} {parent}: name a folder outside of it")
+                raise FolderRefused(folder, f"is inside the {kind} {parent}: choose a folder outside it")
     if os.statvfs(folder).f_flag & os.ST_RDONLY:
-        raise FolderRefused(folder, "is on a read-only file system: mount it for writing")
+        raise FolderRefused(folder, "is on a read-only file system: mount it read-write")
     if not os.access(folder, os.R_OK | os.W_OK | os.X_OK, effective_ids=True):
         user = os.geteuid()
         raise FolderRefused(folder, f"cannot be written by the user {user}: run `chown {user} {folder}`")
@@ -58,9 +58,9 @@ def check_separate(folder: Path, resolved: Path, disks: Iterable[Path]) -> None:
     """Check that a folder is not inside or above a disk, whose paths are resolved. Raises FolderRefused."""
     for disk in disks:
         if disk in resolved.parents:
-            raise FolderRefused(folder, f"is inside the disk {disk}: name a folder outside of it")
+            raise FolderRefused(folder, f"is inside the disk {disk}: choose a folder outside it")
         if resolved in disk.parents:
-            raise FolderRefused(folder, f"contains the disk {disk}: name a folder on another disk")
+            raise FolderRefused(folder, f"contains the disk {disk}: choose a folder on another disk")
 
 
 def check_empty(folder: Path) -> None:
@@ -69,14 +69,16 @@ def check_empty(folder: Path) -> None:
     Raises FolderRefused, OSError.
     """
     if has_files(folder):
-        raise FolderRefused(folder, f"has files in blobs/ or tmp/, but no file {MARK}: name an empty folder")
+        raise FolderRefused(
+            folder, f"has files in blobs/ or tmp/, but no file {MARK}: choose an empty folder"
+        )
     for entry in content_of(folder):
         is_own = entry.name in {"blobs", "tmp", *SET_ASIDE} and entry.is_dir() and not entry.is_symlink()
         if not (is_own or entry.name.startswith(f"{MARK}-")):
             raise FolderRefused(
                 folder,
-                f"is not empty (it has {entry.name}): create a subfolder, such as {folder / 'bleepstore'}, "
-                "and add that",
+                f"is not empty (it contains {entry.name}): create a subfolder, such as "
+                f"{folder / 'bleepstore'}, and add that",
             )
 
 

@@ -165,7 +165,7 @@ class DiskSpace:
 
     def note_success(self) -> None:
         if self.write_fault:
-            log.warning("the disk %s can be written again", self.disk.root)
+            log.warning("the disk %s is writable again", self.disk.root)
             self.write_fault = ""
             self.avoided_until = -math.inf
 

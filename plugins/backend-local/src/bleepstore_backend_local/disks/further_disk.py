@@ -37,8 +37,8 @@ CLOSE_PATIENCE = 1.0
 """Seconds that a stop waits for reads, and for the freeing of large files."""
 MARK_AGE = 1.0
 """Seconds for which a check of the mark is enough for reads that find their file."""
-HANGS = "does not answer"
-HANGS_FOR_WRITES = "does not answer writes"
+HANGS = "does not respond"
+HANGS_FOR_WRITES = "does not respond to writes"
 _READS_FIELD = 0
 """The field of a block device's statistics that counts completed reads."""
 _WRITES_FIELD = 4
@@ -108,9 +108,9 @@ class FurtherDisk(BlobFolder):
             if self._logged == before or self.state == "drained":
                 return
             if self.fault:
-                log.warning("the disk %s %s: it counts as missing", self.root, self._logged)
+                log.warning("the disk %s %s: treating it as missing", self.root, self._logged)
             elif self._logged:
-                log.warning("the disk %s %s: it is only read", self.root, self._logged)
+                log.warning("the disk %s %s: using it only for reads", self.root, self._logged)
             else:
                 log.warning("the disk %s is in use again", self.root)
 
@@ -275,7 +275,7 @@ class FurtherDisk(BlobFolder):
         file = super().create(path)
         try:
             if not any(disk.id == self.id and disk.state == "active" for disk in read_list(self._mark.root)):
-                raise DiskRetired(f"the disk {self.root} gets no new files")
+                raise DiskRetired(f"the disk {self.root} accepts no new files")
         except BaseException:
             os.close(file)
             Path(path).unlink(missing_ok=True)

@@ -29,7 +29,7 @@ def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
 
     threading.Thread(target=call, name="bleepstore-disk", daemon=True).start()
     if not wait([result], timeout := TIMEOUT.get()).done:
-        reason = f"does not answer within {timeout:g} s (storage.local.disk_timeout)"
+        reason = f"does not respond within {timeout:g} s (storage.local.disk_timeout)"
         raise TimeoutError(errno.ETIMEDOUT, reason, str(folder))
     return result.result()
 

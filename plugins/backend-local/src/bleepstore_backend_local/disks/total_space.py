@@ -20,11 +20,11 @@ def space_measures(disks: Iterable[DiskStatus]) -> Sequence[Measure]:
         Measure(
             name="disk_free_bytes",
             value=sum(free for _, free in spaces.values()),
-            help="Bytes that are free on the active disks.",
+            help="Free bytes on the active disks.",
         ),
         Measure(
             name="disk_bytes",
             value=sum(size for size, _ in spaces.values()),
-            help="Size of the active disks, and the bytes in use on draining disks.",
+            help="Size of the active disks, plus the bytes in use on draining disks.",
         ),
     )

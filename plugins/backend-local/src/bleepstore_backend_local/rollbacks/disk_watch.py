@@ -89,11 +89,11 @@ class DiskWatch:
         for id in missing:
             self._suspect(id)
         await self._run_round()
-        progress = f"The server has looked up {counted(self._search.checked, 'file')}."
+        progress = f"The server has checked {counted(self._search.checked, 'file')}."
         if missing:
-            progress = "The check of its files waits for a missing disk."
+            progress = "The file check is waiting for a missing disk."
         elif self._search_fault:
-            progress = f"The check of its files has failed, and is repeated: {self._search_fault}"
+            progress = f"The file check failed and will be retried: {self._search_fault}"
         return [
             _unchecked_disk_problem(paths[id], is_older=is_older, progress=progress)
             for id, is_older in self._record.unchecked.items()
@@ -149,7 +149,7 @@ class DiskWatch:
             await self._save()
         except OSError as error:  # a full or failing disk is a problem of its own
             self._are_all_stamped = False
-            log.debug("the stamps of the disks cannot be recorded now: %s", error)
+            log.debug("the disk stamps cannot be recorded now: %s", error)
 
     async def _read(self, id: str, disk: BlobFolder) -> Stamp | None:
         """The stamp of a disk, or ``None`` if the disk does not answer."""
@@ -191,7 +191,7 @@ class DiskWatch:
             try:
                 self._seen[id] = await disk.change(write_stamp, disk.root, number, durable=disk.durable)
             except (OSError, StorageFault) as error:
-                log.debug("the disk %s gets no new stamp: %s", disk.root, error)
+                log.debug("cannot write a new stamp to the disk %s: %s", disk.root, error)
                 return False
             self._record.stamps[id] = number
             return True
@@ -217,7 +217,7 @@ class DiskWatch:
             await self._search.run()
         except Exception as error:
             is_outage = isinstance(error, Unavailable | MetadataBusy | MetadataUnavailable)
-            log.debug("the search for lost files has failed", exc_info=True)
+            log.debug("the search for lost files failed", exc_info=True)
             self._search_fault = str(error)
             if not (is_outage or self._record.unchecked):
                 self._record.unchecked[ROOT] = False
@@ -298,15 +298,15 @@ def _unchecked_disk_problem(path: str, *, is_older: bool, progress: str) -> Prob
     cause = (
         "has an older state than the server last saw, so objects may have lost their files"
         if is_older
-        else "may have lost files while the server did not see it"
+        else "may have lost files while the server could not see it"
     )
     return Problem(
         kind="disk-unchecked",
         subject=path,
         severity="critical" if is_older else "warning",
         text=f"The disk {path} {cause}. {printable(progress)}",
-        remedy="Keep the server running with all its disks. This problem ends when it has looked up all "
-        "files, and objects without a file are then listed as `damaged-object`.",
+        remedy="Keep the server running with all its disks. This problem clears when the server has checked "
+        "all files. Objects without a file are then listed as `damaged-object`.",
     )
 
 
@@ -316,10 +316,10 @@ def _older_metadata_problem(directory: Path, disk: str) -> Problem:
         kind="metadata-rolled-back",
         severity="critical",
         is_loss=True,
-        text=f"The directory {folder} has an older state than the disk {printable(disk)}. The store has "
-        "forgotten all later changes, also those of users and policies.",
+        text=f"The directory {folder} has an older state than the disk {printable(disk)}. The store has lost "
+        "all later changes, including changes to users and policies.",
         remedy="If you still have the current directory, stop the server and put it back. Otherwise stop the "
-        "server, and restore a newer backup or run `bleepstore salvage DIR NEW`, which finds the newer files "
-        "of the other disks. To keep the older state, run "
-        "`bleepstore status --acknowledge metadata-rolled-back`.",
+        "server, and restore a newer backup or run `bleepstore salvage DIR NEW`, which finds the newer "
+        "files on the other disks. To keep the older state, run `bleepstore status --acknowledge "
+        "metadata-rolled-back`.",
     )

@@ -27,7 +27,7 @@ from bleepstore_backend_local.blobs.reading import PIECE
 from bleepstore_backend_local.salvage.source_files import SourceFiles
 
 BATCH = 1000
-BROKEN_LIST = "the list of its parts is damaged"
+BROKEN_LIST = "its part list is damaged"
 
 
 class Unproven(Exception):
@@ -127,13 +127,15 @@ class DataChecks:
             if row["segments"] is not None and not (is_checksum_right or self._has_composite(parts, stored)):
                 raise Unproven("its bytes do not match its ETag")
             self._change(
-                table, row, "etag", etag, DAMAGE, "its ETag was wrong, and is computed from its bytes"
+                table, row, "etag", etag, DAMAGE, "its ETag was wrong, and was recomputed from its data"
             )
         elif checksum is not None and not is_checksum_right and etag != row["etag"] and len(spans) > 1:
             raise Unproven("its bytes do not match its checksum")
         if checksum is not None and not is_checksum_right:
             without = dump_attributes(replace(attributes, checksum=None))
-            self._change(table, row, "attributes", without, CHANGED, "its checksum was wrong, and is removed")
+            self._change(
+                table, row, "attributes", without, CHANGED, "its checksum was wrong, and was removed"
+            )
         return etag == row["etag"] and (checksum is None or is_checksum_right)
 
     def _has_composite(self, parts: Sequence[Sequence[Row]], stored: Checksum | None) -> bool:
@@ -206,9 +208,7 @@ class DataChecks:
             raise Unproven(BROKEN_LIST)
         if row["parts"] and not (has_etag or (is_complete and self._has_foreign_etag(row))):
             self._db.execute("DELETE FROM parts WHERE list = ?", (row["segments"],))
-            self._change(
-                table, row, "parts", 0, CHANGED, "its parts cannot be read by their numbers any more"
-            )
+            self._change(table, row, "parts", 0, CHANGED, "its parts can no longer be read by part number")
 
     def _bring(self, span: Row, attributes: Attributes) -> None:
         """Check the blob of a span, and put it into the new store. Raises Unproven."""

@@ -44,7 +44,7 @@ async def _repair(rows: Import, tests: KeyTests, old: OldStore) -> None:
         if row is not None and row.checksum == copy.checksum:
             results[id] = copy if copy.state == "intact" else row
         elif row is not None and row.state == "unchecked" and may_be_rotated:
-            text = "differs from that of the backup and cannot be checked: give the server's --config"
+            text = "differs from the backup's copy and cannot be checked: pass the server's --config"
             rows.report(Finding(OLDER, f"the data key {id} {text}, or check `bleepstore status` later"))
         elif row is not None or await tests.is_used(copy.key):
             put_key(rows.database, copy.key, copy.seq)
@@ -62,9 +62,9 @@ async def _repair(rows: Import, tests: KeyTests, old: OldStore) -> None:
 
 def _taken(row: KeyRow | None, copy: KeyRow) -> Finding:
     if row is not None and row.expected == copy.checksum:
-        return Finding(DAMAGE, f"the data key {copy.key.id} was {row.state}, and is taken from the backup")
+        return Finding(DAMAGE, f"the data key {copy.key.id} was {row.state}, and was taken from the backup")
     state = "missing" if row is None else "changed" if row.state == "unchecked" else row.state
-    text = f"was {state}, and is taken from the backup: it may need an earlier root key"
+    text = f"was {state}, and was taken from the backup: it may need an earlier root key"
     return Finding(OLDER, f"the data key {copy.key.id} {text}")
 
 

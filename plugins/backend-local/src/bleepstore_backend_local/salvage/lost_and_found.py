@@ -81,9 +81,9 @@ def _plain_until(
 def _unusable(file: FoundFile, reason: Unusable) -> Finding:
     subject = f"the file {file.paths[0]}" if file.paths else f"the small object {file.name}"
     if file.label is None:
-        return Finding(LOST, f"{subject} has no name, and is not saved: {reason}")
+        return Finding(LOST, f"{subject} has no name, and was not saved: {reason}")
     part = "" if file.label.part is None else f" (part {file.label.part.number})"
-    return Finding(LOST, f"{subject}{part} is not saved: {reason}", file.label.bucket, file.label.key)
+    return Finding(LOST, f"{subject}{part} was not saved: {reason}", file.label.bucket, file.label.key)
 
 
 def _notes(key: str, blobs: Sequence[Examined]) -> Iterator[str]:
@@ -91,13 +91,11 @@ def _notes(key: str, blobs: Sequence[Examined]) -> Iterator[str]:
     label = blobs[0].file.label
     yield "its name is unknown" if label is None else "its row is missing, and its file had this name"
     if label is not None and not key.endswith(f"{label.bucket}/{label.key}"):
-        yield f"the whole name is {label.bucket}/{label.key}"
+        yield f"the full name is {label.bucket}/{label.key}"
     if label is not None and label.part is not None and label.part.total is None:
         yield f"it has {counted(len(blobs), 'part')} of an upload, which may have had more"
     if first.is_locked and first.encryption is not None:
         needed = (
-            "the key of its client (SSE-C)"
-            if first.encryption.algorithm == SSE_C
-            else "its root key or KMS key"
+            "the client's key (SSE-C)" if first.encryption.algorithm == SSE_C else "its root key or KMS key"
         )
-        yield f"it was not decrypted, and a read needs {needed}"
+        yield f"it was not decrypted, and reading it requires {needed}"

@@ -31,7 +31,7 @@ def check_folders(folders: Sequence[Path], new: Path) -> None:
             raise CommandFailed(f"{folder}: is not an empty directory: create one for the new store")
         for other in earlier:
             if other.is_relative_to(real := folder.resolve()) or real.is_relative_to(other):
-                raise CommandFailed(f"{folder}: overlaps with {other}: name separate directories")
+                raise CommandFailed(f"{folder}: overlaps with {other}: choose separate directories")
         earlier.append(folder.resolve())
 
 
@@ -45,7 +45,7 @@ def check_free_space(old: Sequence[Path], new: Sequence[Path]) -> None:
         raise CommandFailed(
             f"the files of {', '.join(map(str, copied))} need {format_bytes(needed)}, and the new store has "
             f"{format_bytes(sum(free.values()))} free: create an empty directory on each of these file "
-            "systems, and name it with --new-disk, so that it gets hard links"
+            "systems, and pass it with --new-disk, so that the files can be hard-linked"
         )
 
 

@@ -42,7 +42,7 @@ SALVAGE_LOSS = Problem(
     kind="salvage-loss",
     severity="critical",
     text="This store was salvaged. Some data or settings are lost or may be outdated.",
-    remedy=f"Read {REPORT} in the data directory, write again what is missing, and run "
+    remedy=f"Read {REPORT} in the data directory, re-create anything that is missing, and run "
     "`bleepstore status --acknowledge salvage-loss`.",
     is_loss=True,
 )
@@ -103,7 +103,7 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: Server
         rows.report(Finding(DAMAGE, fault))
     if old.trees.file.has_lost_commits:
         rows.report(
-            Finding(LOST, "some of the latest changes may be missing, also deletions and new policies")
+            Finding(LOST, "some of the latest changes may be missing, including deletions and new policies")
         )
     rows.copy(old.trees, old.backup)
     recorded = finishing.recorded_counts(rows)
@@ -146,7 +146,7 @@ def _record_losses(new: Path, losses: Sequence[Problem]) -> None:
     for loss in losses:
         Problems(new).record(loss)
     if len(Problems(new).recorded()) < len({loss.id for loss in losses}):
-        raise CommandFailed(f"{new}: the list of problems cannot be written: is the disk full?")
+        raise CommandFailed(f"{new}: the problem list cannot be written: is the disk full?")
 
 
 def _publish(new: Path, disks: Sequence[Path]) -> None:

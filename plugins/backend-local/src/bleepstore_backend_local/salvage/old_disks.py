@@ -47,7 +47,7 @@ def id_of_disks(objects: Path, named: Sequence[Path]) -> str | None:
             if in_time(id_in, Path(mark.root)) == mark.store:
                 raise CommandFailed(
                     f"{objects}: holds no objects, but the first disk of {folder} still exists in "
-                    f"{mark.root}: name its data directory as the first argument"
+                    f"{mark.root}: pass its data directory as the first argument"
                 )
         return mark.store
     return None
@@ -62,8 +62,8 @@ def find_disks(roots: Sequence[Path], named: Sequence[Path], store: str) -> OldD
     roots = [root for root in roots if root not in lost]
     present = [*roots, *named]
     missing = [
-        f"the first disk {root} is missing, so only the disks named with --disk were read: "
-        "if it still works, mount it and salvage again"
+        f"the first disk {root} is missing, so only the disks specified with --disk were read: if it still "
+        "works, mount it and salvage again"
         for root in lost
     ]
     named_ids = {_named_mark(folder, store).disk for folder in named}
@@ -71,16 +71,16 @@ def find_disks(roots: Sequence[Path], named: Sequence[Path], store: str) -> OldD
         listed = _listed(root)
         if listed is None and not named:
             missing.append(
-                f"{root / DISK_LIST} is lost or damaged, so the further disks were not read: "
-                "name each with --disk, and salvage again"
+                f"{root / DISK_LIST} is lost or damaged, so the additional disks were not read: specify "
+                "each with --disk, and salvage again"
             )
         for disk in listed or ():
             if disk.state == "drained" or disk.id in named_ids:
                 continue
             if reason := _why_missing(disk, store):
                 missing.append(
-                    f"the disk {disk.path} {reason}, so its files were not read: "
-                    "mount it or name its new path with --disk, and salvage again"
+                    f"the disk {disk.path} {reason}, so its files were not read: mount it or specify its "
+                    "new path with --disk, and salvage again"
                 )
             else:
                 present.append(Path(disk.path))
@@ -111,7 +111,9 @@ def _named_mark(folder: Path, store: str) -> Mark:
     except ValueError:
         return Mark(store=store, disk="", root="")
     if mark is None:
-        raise CommandFailed(f"{folder}: has no file {MARK}: mount the disk, and name its folder with blobs/")
+        raise CommandFailed(
+            f"{folder}: has no file {MARK}: mount the disk, and specify the folder that contains blobs/"
+        )
     if store and mark.store != store:
         raise CommandFailed(f"{folder}: {OTHER_STORE}")
     return mark

@@ -91,9 +91,9 @@ def _id_of(objects: Path, named: Sequence[Path] = ()) -> str:
     if store := store or id_of_disks(objects, named):
         return store
     raise CommandFailed(
-        f"{objects}: holds no objects of a store: mount its disk, name the data directory as the first "
-        "argument, or give the configuration that names their directory with --config. If the first of "
-        "several disks is dead, name each other disk with --disk"
+        f"{objects}: holds no objects of a store: mount its disk, pass the data directory as the first "
+        "argument, or use --config to pass the configuration that sets their directory. If the first of "
+        "several disks is dead, specify each remaining disk with --disk"
     )
 
 
@@ -106,7 +106,7 @@ def _check_database(database: Path, trees: PageTrees, store: str) -> None:
             and sum(map(str.__eq__, other, store)) < len(store) // 2
             and state["seq"] > 1
         ):
-            raise CommandFailed(f"{database}: belongs to another store than the objects: move it away")
+            raise CommandFailed(f"{database}: belongs to a different store from the objects: move it away")
 
 
 @contextlib.contextmanager

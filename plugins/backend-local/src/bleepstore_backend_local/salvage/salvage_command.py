@@ -36,15 +36,18 @@ from bleepstore_backend_local.salvage.url_backup import FOLDER, with_backup_at_u
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("new", metavar="NEW", type=Path, help="a new or empty directory for the new store")
-    text = "take from this backup, a folder or a URL, what the damaged ranges contained"
+    text = "fill in the damaged ranges from this backup (a folder or a URL)"
     parser.add_argument("--backup", metavar="BACKUP", help=text)
     add_point_options(parser)
     add_key_option(parser)
-    text = "also take files from the data directory of another node of the cluster (repeatable)"
+    text = "also take files from the data directory of another cluster node (repeatable)"
     parser.add_argument("--node", metavar="FOLDER", type=Path, action="append", default=[], help=text)
-    text = "a further disk of the old store, if it has moved, or the first disk or list is lost (repeatable)"
+    text = (
+        "an additional disk of the old store, if it has moved or if the first disk or the disk list is "
+        "lost (repeatable)"
+    )
     parser.add_argument("--disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
-    text = "an empty directory that becomes a further disk of the new store (repeatable)"
+    text = "an empty directory that becomes an additional disk of the new store (repeatable)"
     parser.add_argument("--new-disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
     parser.add_argument(
         "--json", action="store_true", help="print a JSON object for each finding, and a summary"
@@ -68,7 +71,7 @@ def run(options: Namespace) -> int:
     has_url = is_url(options.backup or "")
     if not has_url:
         refuse_path_of_target(options.backup)
-        refuse_point_options(options, "--backup names none")
+        refuse_point_options(options, "--backup does not specify one")
     backup = None if has_url or options.backup is None else Path(options.backup)
     with failures(new):
         directory = options.directory or options.settings.data_dir
@@ -79,7 +82,7 @@ def run(options: Namespace) -> int:
         if why := why_no_new_store(new):
             raise CommandFailed(why)
         if not _is_empty(new, FOLDER if has_url else ""):
-            raise CommandFailed(f"{new}: is not empty: name a new or an empty directory")
+            raise CommandFailed(f"{new}: is not empty: choose a new or empty directory")
         check_folders(options.new_disk, new)
         with (
             opened(database, objects, options.node, backup, options.disk) as local,
@@ -109,15 +112,15 @@ def _other_recovery(options: Namespace) -> str:
     """The steps for a served folder or a gateway, which cannot be salvaged."""
     new = shlex.quote(str(options.new.absolute()))
     restore = f"With a backup, run `bleepstore restore {new} {shlex.quote(options.backup or 'BACKUP')}`"
-    loss = "This loses users, tags, ACLs and the settings of buckets"
+    loss = "This loses users, tags, ACLs and bucket settings"
     if options.settings.storage.backend != "files":
         # With the option first, the command is not completed with the old data directory.
         file = options.settings.server.configuration_file
         claim = f"bleepstore import --claim {new}" + (f" --config {shlex.quote(file)}" if file else "")
         return (
-            f"salvage works only for the storage backend local. For a gateway, stop the server. {restore}, "
-            f"then `bleepstore rescan {new} --fix`. Without a backup, run `{claim}`. "
-            f"{loss}. Then start the server with `bleepstore serve {new}`"
+            f"salvage works only for the local storage backend. For a gateway, stop the server. {restore}, "
+            f"then `bleepstore rescan {new} --fix`. Without a backup, run `{claim}`. {loss}. Then start the "
+            f"server with `bleepstore serve {new}`"
         )
     folder = options.settings.sections["storage.files"]
     path = folder.path.absolute()
@@ -138,7 +141,7 @@ def _check_apart(new: Path, sources: Sequence[Path]) -> None:
     for source in sources:
         if new.resolve().is_relative_to(source.resolve()) and not _is_empty(source):
             raise CommandFailed(
-                f"{new}: is inside {source}, which salvage does not change: name another directory"
+                f"{new}: is inside {source}, which salvage does not change: choose another directory"
             )
     check_outside(new)
 
@@ -151,7 +154,7 @@ def _next_steps(old: Path, new: Path, outcome: Outcome) -> Iterator[str]:
     if active_keys(new / DATABASE):
         is_inside = (old / KEY_FILE_INSIDE).exists()
         key_file = new.resolve() / KEY_FILE_INSIDE if is_inside else f"{new.resolve()}.key"
-        yield f"The store has users: copy its key file to {key_file}, unless auth.key_file names it."
+        yield f"The store has users: copy its key file to {key_file}, unless auth.key_file points to it."
         if outcome.report.has_loss:
             yield (
                 "If the latest changes are lost, replaced secret keys and removed users are valid again: "

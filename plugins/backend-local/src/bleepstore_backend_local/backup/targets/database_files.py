@@ -215,7 +215,7 @@ def check_rebuilt(database: Path, point: Point) -> None:
     for digests in map(_page_digests, _pieces_of(database)):
         whole.update(b"".join(digests))
     if whole.hexdigest() != point.sha256:
-        raise Damaged(f"{point.file} and {point.base_file} do not give the database that was saved")
+        raise Damaged(f"{point.file} and {point.base_file} do not reproduce the database that was saved")
 
 
 def _private(path: Path) -> BufferedRandom:

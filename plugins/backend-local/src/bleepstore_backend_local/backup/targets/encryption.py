@@ -103,13 +103,13 @@ class Decryptor:
                 yield self._decrypt(cipher, blocks, count, ends=False)
                 count, rest = count + len(blocks), bytes(last)
         if cipher is None:
-            raise Damaged(f"{self._name} is cut short")
+            raise Damaged(f"{self._name} is truncated")
         yield self._decrypt(cipher, [rest], count, ends=True)
 
     def plain_whole(self, stored: bytes) -> bytes:
         """Decrypt a small file, with the checks of :meth:`plain`. Raises Damaged."""
         if len(stored) <= HEADER:
-            raise Damaged(f"{self._name} is cut short")
+            raise Damaged(f"{self._name} is truncated")
         cipher = self._read_header(stored)
         return self._decrypt(cipher, split(memoryview(stored)[HEADER:], STORED_BLOCK), 0, ends=True)
 
@@ -119,15 +119,15 @@ class Decryptor:
         try:
             return cipher.decrypt(blocks, first, ends=ends)
         except Damaged:
-            raise Damaged(f"{self._name} was changed or cut short") from None
+            raise Damaged(f"{self._name} was modified or truncated") from None
 
     def _read_header(self, data: bytes) -> BlobCipher:
         if not data.startswith(MAGIC):
-            raise Damaged(f"{self._name} is not a file of a backup")
+            raise Damaged(f"{self._name} is not a backup file")
         if (number := data[len(MAGIC)]) != FORMAT:
-            raise LaterFormat(f"{self._name} has the format {number}, but this release reads {FORMAT}")
+            raise LaterFormat(f"{self._name} has format {number}, but this release reads {FORMAT}")
         for key in self._keys:
             if fingerprint(key) == data[HEADER - _SALT - _FINGERPRINT : HEADER - _SALT]:
                 self.key = key
                 return _cipher(key, data[HEADER - _SALT : HEADER], self._name)
-        raise OtherKey(f"{self._name} was encrypted with another key")
+        raise OtherKey(f"{self._name} was encrypted with a different key")

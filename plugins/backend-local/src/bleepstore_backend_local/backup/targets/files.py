@@ -67,7 +67,7 @@ _REMEDIES = (
     (OutOfSpace, ". The target is full: add space, or remove backups"),
     (AccessRefused, ". Check the URL, the credentials and their permissions"),
     (BlobMissing, ". Check the URL"),
-    (ReadOnly, ". Mount the target for writing"),
+    (ReadOnly, ". Mount the target read-write"),
 )
 
 
@@ -306,7 +306,7 @@ class TargetFiles:
             if file is None:
                 raise BlobMissing
             if start and start >= file.size:
-                raise Damaged("it is cut short")
+                raise Damaged("it is truncated")
 
             blob = Blob(name=file.name, size=file.size, token=file.token)
             for offset, range_size in self._ranges(start, length, file.size):
@@ -375,7 +375,7 @@ class FileStream:
         while len(self._buffer) < size:
             piece = await anext(self._pieces, None)
             if piece is None:
-                raise Damaged(f"{self.name} is cut short")
+                raise Damaged(f"{self.name} is truncated")
             self._buffer += piece
 
         taken = bytes(self._buffer[:size])

@@ -24,7 +24,7 @@ from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.targets.key_files import ROOT_KEY, ROOT_KEY_FILE, read_secrets
 from bleepstore_backend_local.backup.targets.source_store import Source
 
-_NAMES = {KEY_FILE: "the key file of the users", ROOT_KEY_FILE: "the root key", ROOT_KEY: "the root key"}
+_NAMES = {KEY_FILE: "the users' key file", ROOT_KEY_FILE: "the root key", ROOT_KEY: "the root key"}
 
 
 class IncludedKeys(NamedTuple):
@@ -116,7 +116,7 @@ def _lines(
     if saved := [
         text for text in dict.fromkeys(map(_NAMES.get, sorted(secrets))) if text and text not in absent
     ]:
-        yield f"The backup has {' and '.join(saved)}, encrypted."
+        yield f"The backup includes {' and '.join(saved)}, encrypted."
     if absent and not includes:
         yield (
             f"The backup lacks {' and '.join(absent)}, because backup.include_keys is false. A restored "
@@ -124,14 +124,14 @@ def _lines(
         )
     if KEY_FILE in lacking and includes:
         yield (
-            f"Warning: the backup lacks the key file of the users ({KEY_FILE}), which is missing or has "
-            "other keys. Without it, users cannot sign in a restored store."
+            f"Warning: the backup lacks the users' key file ({KEY_FILE}), which is missing or contains "
+            "different keys. Without it, users cannot authenticate to a restored store."
         )
     if ROOT_KEY_FILE in lacking and includes:
         yield (
-            "Warning: the backup lacks the root key, because this command does not have it. Without it, the "
-            "encrypted objects are lost. Run the command with the configuration and variables of the server "
-            f"({ROOT_KEY_FILE} or {ROOT_KEY})."
+            "Warning: the backup lacks the root key, because this command does not have it. Without it, "
+            "the encrypted objects are lost. Run the command with the server's configuration and "
+            f"environment variables ({ROOT_KEY_FILE} or {ROOT_KEY})."
         )
     for provider in sorted({row.key.provider for row in rows} - {"", LOCAL}):
         yield f"The keys of the provider {provider} are not in the backup. Its encrypted objects need them."
@@ -139,5 +139,5 @@ def _lines(
         if row.is_fault:
             yield (
                 f"The data key {row.key.id} is {row.state} in the store and in this backup, so its objects "
-                "cannot be read: see `bleepstore status`. The last backup without damage is kept."
+                "cannot be read: see `bleepstore status`. The last undamaged backup is kept."
             )

@@ -50,19 +50,21 @@ def check_places(settings: Settings, url: str, key_file: Path) -> None:
     for name, folder in _folders_of_store(settings):
         if _is_inside(key_file, folder):
             raise CommandFailed(
-                f"{key_file}: the key of the backups is in {name} {folder}, and would be lost with it: move "
-                "the key to another place"
+                f"{key_file}: the backup key is in {name} {folder}, and would be lost with it: move the key "
+                "elsewhere"
             )
         if target is not None and _is_inside(target, folder):
-            raise CommandFailed(f"{url}: is inside {name} {folder}: name a folder outside of it")
+            raise CommandFailed(f"{url}: is inside {name} {folder}: choose a folder outside it")
         if target is not None and _is_inside(folder, target):
-            raise CommandFailed(f"{url}: contains {name} {folder}: name a folder that is only for backups")
+            raise CommandFailed(
+                f"{url}: contains {name} {folder}: choose a folder that is used only for backups"
+            )
     if target is not None:
         check_outside(target)
         if _is_inside(key_file, target):
             raise CommandFailed(
-                f"{key_file}: the key of the backups is in their target {url}, so anyone with the backups "
-                "could read them: move the key to another place"
+                f"{key_file}: the backup key is inside the target {url}, so anyone with the backups could "
+                "read them: move the key elsewhere"
             )
 
 
@@ -124,6 +126,6 @@ async def check_other_server(files: TargetFiles, name: str, database: Path) -> N
         file = await files.backend.stat(files.backend.name_of(*name.split("/", 1)))
     if file is not None and (file.token or "").strip('"') == own[0].strip('"'):
         raise CommandFailed(
-            f"{files.url}: is a bucket of this store, so its backups would be lost with it: name another "
+            f"{files.url}: is a bucket of this store, so its backups would be lost with it: choose another "
             "server, a cloud or a disk"
         )

@@ -27,7 +27,7 @@ def key_file_of(options: Namespace) -> Path:
     """The key file that ``--key-file`` or the settings name. Raises CommandFailed if there is none."""
     file: Path | None = options.key_file or section_of(options).key_file
     if file is None:
-        text = "backups at a URL are encrypted: name their key with --key-file or backup.key_file"
+        text = "backups at a URL are encrypted: specify their key with --key-file or backup.key_file"
         if "take_over" in options:  # a new key is of no use to a command that reads
             text += ". For the first backup, `bleepstore key create FILE` creates one"
         raise CommandFailed(text)
@@ -39,7 +39,7 @@ def keys_of(options: Namespace) -> Sequence[bytes]:
     try:
         return read_key_file(key_file_of(options))
     except KeyUnavailable as fault:
-        raise CommandFailed(f"the key of the backups: {fault}") from None
+        raise CommandFailed(f"the backup key: {fault}") from None
 
 
 @contextlib.asynccontextmanager

@@ -84,7 +84,8 @@ async def find_points(files: TargetFiles) -> PointSurvey:
 
 def _wrong_key(files: TargetFiles) -> CommandFailed:
     return CommandFailed(
-        f"{files.url}: its backups were encrypted with another key: use that one. A new key needs a new URL"
+        f"{files.url}: its backups were encrypted with a different key: use that key. A new key needs a new "
+        "URL"
     )
 
 
@@ -179,13 +180,13 @@ def _check_continues(
     if newest is None:
         if is_gone:
             raise CommandFailed(
-                f"{url}: had backups, and is empty now. Mount it. {UNDELETE}. If they were deleted for "
-                f"good, {take_over}"
+                f"{url}: had backups, but is now empty. Mount it. {UNDELETE}. If they were deleted "
+                f"permanently, {take_over}"
             )
         return
 
     if newest.history != state.history:
-        reason = "is of another copy of this store, since one of them was restored. It may have newer data"
+        reason = "comes from another copy of this store (one of the two was restored). It may have newer data"
     elif newest.seq > state.seq:
         reason = "has newer data: a later state than this store, which may have been rolled back"
     elif not is_node and not record.has_written(newest.run):  # in a cluster, any node may have made it
@@ -197,7 +198,7 @@ def _check_continues(
     new_directory = f"{data_directory}-backup-{newest.number}"
     restore = shlex.join(("bleepstore", "restore", new_directory, url, "--number", str(newest.number)))
     raise CommandFailed(
-        f"{url}: its newest backup, of {format_time(newest.time)}, {reason}. To restore that data, run "
+        f"{url}: its newest backup, from {format_time(newest.time)}, {reason}. To restore that data, run "
         f"`{restore}`. If this is the only running copy of the store, and you want to keep its state, "
         f"{take_over}"
     )
@@ -221,7 +222,7 @@ async def _write_owner(
     # At a new target the file is written only if it is absent. Of two stores that begin at once, one fails.
     is_written = await files.write(OWNER, whole(document), len(document), replace=is_repair)
     if not is_written:
-        raise CommandFailed(f"{files.url}: another backup has just begun there")
+        raise CommandFailed(f"{files.url}: another backup has just started there")
 
     if is_repair:
         fault = "is missing" if was_missing else "was changed"

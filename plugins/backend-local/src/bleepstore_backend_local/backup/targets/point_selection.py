@@ -55,15 +55,15 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
             faults.clear()  # these points are even later
         elif faults:
             raise CommandFailed(
-                f"{files.url}: {_with_remedy(faults[0])}. To use the earlier {describe_point(oldest)}, give "
-                f"--number {number}{'' if at is None else ' in place of --at'}"
+                f"{files.url}: {_with_remedy(faults[0])}. To use the earlier {describe_point(oldest)}, pass "
+                f"--number {number}{'' if at is None else ' instead of --at'}"
             )
         else:
             if at is not None:
                 await _warn_of_wrong_times(files, numbers, oldest)
             return oldest
     if oldest is None and all(isinstance(fault, OtherKey) for fault in faults):
-        raise CommandFailed(f"{files.url}: its backups were encrypted with another key: use that one")
+        raise CommandFailed(f"{files.url}: its backups were encrypted with a different key: use that key")
     if faults:
         raise CommandFailed(f"{files.url}: {_with_remedy(faults[0])}. {LISTING}")
     assert oldest is not None
@@ -98,7 +98,7 @@ def undelete_advice(fault: BaseException) -> str:
 def describe_point(point: Point) -> str:
     """Describe a point, as in ``backup 7 of 2026-01-31 10:05:00 UTC+01:00, 2 h 5 min old``."""
     age = format_duration(max(time.time() - point.time / 1000, 0))
-    return f"backup {point.number} of {format_time(point.time)}, {age} old"
+    return f"backup {point.number} from {format_time(point.time)}, {age} old"
 
 
 def _with_remedy(fault: BlobMissing | Damaged) -> str:
@@ -106,4 +106,4 @@ def _with_remedy(fault: BlobMissing | Damaged) -> str:
         return f"{fault}: upgrade BleepStore"
     if isinstance(fault, Stray | BlobMissing):
         return str(fault)
-    return f"{fault}. By its number it can be a damaged backup, but it may also be a stray file"
+    return f"{fault}. Its number suggests a damaged backup, but it may also be a stray file"

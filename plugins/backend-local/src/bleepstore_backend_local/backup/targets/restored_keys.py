@@ -33,7 +33,7 @@ from bleepstore_backend_local.backup.targets.key_files import (
 from bleepstore_backend_local.backup.targets.points import Point
 
 INSIDE = "A copy of the data directory now reveals its objects: move that file out of it when you can."
-_TITLES = {KEY_FILE: "The key file of the users", ROOT_KEY_FILE: "The root key"}
+_TITLES = {KEY_FILE: "The users' key file", ROOT_KEY_FILE: "The root key"}
 
 
 class KeyFiles:
@@ -123,7 +123,7 @@ class KeyFiles:
                     make_folder(path.parent)
                     write_file(path, content, replace=False)
                 elif not has_keys(path):
-                    obstacles.append(f"{path} has other keys or cannot be used, and is not changed")
+                    obstacles.append(f"{path} contains different keys or cannot be used, and was not changed")
                     continue
             except OSError as error:
                 obstacles.append(f"{path}: {error.strerror}")

@@ -54,10 +54,10 @@ from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_fil
 
 OWN_FILES = "own-files"
 """This mark in the work folder means: the first disk was empty, so only restores wrote its files."""
-TAKE_OVER = "If the original store no longer runs, let this one continue its backups:"
+TAKE_OVER = "If the original store is no longer running, let this one continue its backups:"
 NOT_SAVED = (
-    "The configuration is not in the backup, and neither are the keys of the first account and of other "
-    "configured accounts: give them to the server again."
+    "The configuration is not in the backup, and neither are the credentials of the root account and other "
+    "configured accounts: provide them to the server again."
 )
 
 
@@ -120,11 +120,13 @@ class Restore:
             raise CommandFailed(f"{url}: {NOT_OF_GATEWAY}")
         if new.objects is not None and self._point.metadata_only:
             raise CommandFailed(
-                f"{url}: has only metadata. For a gateway, give its configuration with --config"
+                f"{url}: contains only metadata. For a gateway, pass its configuration with --config"
             )
         owner = "" if new.objects is None or is_present(new.database) else id_of_objects(new.objects)
         if owner not in ("", self._point.store):
-            raise CommandFailed(f"{new.objects}: has files of another store: restore into a new directory")
+            raise CommandFailed(
+                f"{new.objects}: contains another store's files: restore into a new directory"
+            )
 
     async def _download_database(self) -> Path:
         folder = self._new.work_folder

@@ -358,7 +358,7 @@ class Run:
         self.faults = {} if self._sending is None else self._sending.faults
         # One more than a point can name shows that its list is incomplete.
         for name in await scan.damaged_inline(MAX_DAMAGED + 1):
-            self.faults[name] = "the inline bytes are not what was written"
+            self.faults[name] = "the inline data does not match its checksum"
         self.holders = await scan.holders(list(self.faults)) if self.faults else ()
 
     async def _publish(self, time: int, hashes: Hashes, content_hash: str) -> Point:
@@ -429,11 +429,11 @@ class Run:
         # The write fails if the number is taken, but that is not enough. During a long run, another node can
         # use the number, expire that point again, and delete blobs that this one needs.
         if await self._has_new_point() or not await self._send_packed(point.file, point.encode()):
-            raise CommandFailed(f"{files.url}: another backup was finished during this one: try again")
+            raise CommandFailed(f"{files.url}: another backup finished during this one: try again")
 
         listed_sizes = {file.name: file.size async for file in files.listing(POINTS)}
         if listed_sizes.get(point.file) != files.sent_bytes - sent_before:
-            state = "has another size" if point.file in listed_sizes else "is missing"
+            state = "has a different size" if point.file in listed_sizes else "is missing"
             raise CommandFailed(
                 f"{files.url}: {point.file} was written, but {state} in the listing, so this backup cannot "
                 "be restored: check the target, and the programs and rules that change its files"

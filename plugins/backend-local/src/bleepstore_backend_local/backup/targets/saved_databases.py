@@ -30,7 +30,7 @@ async def rebuilt_databases(
             except TargetFailed:
                 raise
             except (CommandFailed, *FILE_FAULTS) as fault:
-                print_error(f"backup {number} is skipped: {fault.__cause__ or fault}")
+                print_error(f"backup {number} was skipped: {fault.__cause__ or fault}")
                 continue
             yield point, database
 

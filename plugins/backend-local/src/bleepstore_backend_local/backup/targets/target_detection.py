@@ -104,7 +104,7 @@ async def _prepare_new_target(files: TargetFiles, folder: Path | None) -> None:
 async def _start_writing(files: TargetFiles, marker_id: str | None) -> None:
     if marker_id not in (None, STORE_ID):
         raise TargetFailed(
-            f"{files.url}: has backups, but {RESERVED}/store there is damaged or names another store. "
+            f"{files.url}: has backups, but {RESERVED}/store there is damaged or refers to another store. "
             "If no server keeps its objects there, delete that file"
         )
     await files.backend.start(STORE_ID, fresh=True)
@@ -112,9 +112,7 @@ async def _start_writing(files: TargetFiles, marker_id: str | None) -> None:
 
 def _used_by_store(url: str, folder: Path | None, store_id: str) -> TargetFailed:
     kind = "prefix" if folder is None else "folder"
-    return TargetFailed(
-        f"{url}: holds no backups, but the objects of a store ({store_id}): use another {kind}"
-    )
+    return TargetFailed(f"{url}: holds the objects of a store ({store_id}), not backups: use another {kind}")
 
 
 def refuse_plain_backup(url: str) -> None:
@@ -124,8 +122,8 @@ def refuse_plain_backup(url: str) -> None:
     """
     if is_backup(folder_of(url)):
         raise TargetFailed(
-            f"{url}: is a backup in a plain folder: name it without file:// in a command, or use another "
-            "folder for encrypted backups"
+            f"{url}: is a backup in a plain folder: specify it without file:// on the command line, or use "
+            "another folder for encrypted backups"
         )
 
 
@@ -137,7 +135,9 @@ def _no_backups(url: str, *, exists: bool, writes: bool) -> TargetFailed:
     if exists:
         text += f". {UNDELETE}"
     if writes:
-        text += f". If they were deleted for good, run `bleepstore backup DIR {shlex.quote(url)} --take-over`"
+        text += (
+            f". If they were deleted permanently, run `bleepstore backup DIR {shlex.quote(url)} --take-over`"
+        )
     return TargetFailed(text)
 
 
@@ -150,7 +150,7 @@ def _check_empty(url: str, names: Iterable[str]) -> None:
     last_name = max(other_names)
     example = f", such as {last_name!r}" if last_name else ""
     raise TargetFailed(
-        f"{url}: holds other files{example}. Backups need a place of their own, such as "
+        f"{url}: holds other files{example}. Backups need a dedicated location, such as "
         f"{url.rstrip('/')}/backups"
     )
 

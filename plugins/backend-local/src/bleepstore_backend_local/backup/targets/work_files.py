@@ -33,8 +33,9 @@ async def with_work_files(folder: Path, database: Path, work: Callable[[], Corou
     disk = shutil.disk_usage(folder)
     kept = kept_for_database(disk.total)
     too_full = CommandFailed(
-        f"{folder}: a backup needs up to {format_bytes(2 * size + kept)} here for a copy of the database and "
-        f"for the store's own writes, and had {format_bytes(disk.free)}: free some space on this disk"
+        f"{folder}: a backup needs up to {format_bytes(2 * size + kept)} here for a copy of the database "
+        f"and for the store's own writes, but only {format_bytes(disk.free)} was free: free some space on "
+        "this disk"
     )
     if disk.free < size + kept:
         raise too_full

@@ -50,8 +50,8 @@ RETRY_FAILED = 30.0
 
 ADD_CAPACITY = "Add, mount or repair a disk, or delete objects. The drain then continues."
 MOUNT = "Mount the disk, and the drain continues. If it is dead, run `bleepstore disks forget DIR {}`."
-CHECK_DISK = "Check the disk and the permissions of its files. The drain tries again."
-GIVE_UP = CHECK_DISK + " To give the files up, unmount the disk and run `bleepstore disks forget DIR {}`."
+CHECK_DISK = "Check the disk and the permissions of its files. The drain will retry."
+GIVE_UP = CHECK_DISK + " To abandon the files, unmount the disk and run `bleepstore disks forget DIR {}`."
 
 log = logging.getLogger("bleepstore.local")
 
@@ -248,7 +248,7 @@ class Drain:
                 await self._pacer.pace()
         others += await self._disk.call(files_outside_folders, self._disk.root)
         if not await self._is_space_freed():
-            self._wait("the space of its removed files is not free yet")
+            self._wait("the space used by its removed files has not been freed yet")
             return False
         self.progress.other_files = len(others)
         self.progress.other_paths = others[:MAX_PATHS]
@@ -291,7 +291,7 @@ class Drain:
 
     def _wait(self, reason: str, remedy: str = "", *, is_stuck: bool = False) -> None:
         if remedy and remedy != self.progress.remedy:
-            log.warning("the drain of %s waits: %s", self._disk.root, reason)
+            log.warning("the drain of %s is waiting: %s", self._disk.root, reason)
         self.progress.waiting = reason
         self.progress.remedy = remedy
         self.progress.is_stuck = is_stuck

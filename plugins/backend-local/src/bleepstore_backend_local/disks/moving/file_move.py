@@ -272,7 +272,7 @@ class FileMove:
 
     def _check_direction(self, target: BlobFolder) -> None:
         if not self._route.leads_to(target):
-            raise DiskRetired(f"files do not move from {self._route.source.root} to {target.root} now")
+            raise DiskRetired(f"files cannot be moved from {self._route.source.root} to {target.root} now")
 
     async def _remove_sources(self, copies: FileGroup[Any], *, are_new: bool) -> None:
         """Remove the sources of durable copies. ``are_new``: this move wrote the copies."""

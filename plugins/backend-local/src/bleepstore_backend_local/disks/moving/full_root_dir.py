@@ -49,7 +49,7 @@ async def free_database_space(route: Route, pacer: Pacer) -> bool:
                         moved += 1
                     if _has_enough_space(root):
                         log.info(
-                            "moved %s off %s to make room for the database", counted(moved, "file"), root
+                            "moved %s off %s to free space for the database", counted(moved, "file"), root
                         )
                         return True
     return False

@@ -19,8 +19,8 @@ POLL_INTERVAL = 0.25
 """Seconds between two looks at the list of disks and at the free space."""
 RETRY_FREEING = 2.0
 """Seconds after which freeing space is tried again, if too few files could move."""
-REMOVAL_HANGS = "the removal of a file from another disk has not ended"
-END_REMOVAL = "Repair the disk that hangs, or restart the server. The drain then continues."
+REMOVAL_HANGS = "the removal of a file from another disk has not finished"
+END_REMOVAL = "Repair the unresponsive disk, or restart the server. The drain then continues."
 
 
 def unpaced() -> Pacer:

@@ -39,7 +39,7 @@ CALL_SHARE = 0.02
 """The part of the timeout of a disk after which a call begins no further step. A slow disk must not seem to
 hang because a batch is long."""
 UNSTEADY = "two reads returned different bytes"
-MISWRITTEN = "it returns other bytes than were written"
+MISWRITTEN = "the data read back differs from the data written"
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -54,7 +54,7 @@ class TargetFailed(Exception):
     """An error of the disk to which a file moves. The source may be in order."""
 
     def __init__(self, disk: BlobFolder, error: OSError) -> None:
-        super().__init__(f"the disk {disk.root} cannot take a file ({error.strerror})")
+        super().__init__(f"the disk {disk.root} cannot store a file ({error.strerror})")
         self.disk = disk
         self.error = error
 

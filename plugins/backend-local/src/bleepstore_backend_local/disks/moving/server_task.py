@@ -38,7 +38,7 @@ def waiting_drains(disks: DiskSet) -> Iterator[Problem]:
     for disk in disks.listed:
         if disk.state == "draining" and (progress := read_progress(disks.first.root, disk.id)).remedy:
             path = disk.path or str(absolute(disks.first.root))
-            text = f"The drain of {path} waits: {progress.waiting}."
+            text = f"The drain of {path} is waiting: {progress.waiting}."
             yield Problem(
                 kind="drain-waiting", subject=path, severity="warning", text=text, remedy=progress.remedy
             )

@@ -27,7 +27,7 @@ MAX_KEY_BYTES = 1024
 NO_TARGET = "The server makes no backups. Set backup.to and backup.key_file, and restart it."
 TRIAL = "This store is a test restore, so its server neither makes nor reads backups."
 FIRST_KEY_ONLY = (
-    "Only the root credentials may search backups or get files from them, because a backup has the "
+    "Only the root credentials may search backups or get files from them, because a backup contains the "
     "data of all accounts. No policy can allow it."
 )
 
@@ -62,7 +62,7 @@ def _is_outdated(call: Call, job: Json | None) -> bool:
 async def start_backup(call: Call) -> Json:
     """StartBackup. While the last requested run continues, it starts no other."""
     if _jobs_to_start(call).start(BACKUP, {}):
-        log.info("%s has started a backup", call.caller)
+        log.info("%s started a backup", call.caller)
     return await get_backup_run(call)
 
 
@@ -83,17 +83,17 @@ async def copy_from_backup(call: Call) -> Json:
     number = call.content.get("number")
     overwrite = call.content.get("overwrite", False)
     if number is not None and not (type(number) is int and 0 < number < 2**63):
-        raise AdminError("InvalidArgument", "number must be the number of a backup, or null.")
+        raise AdminError("InvalidArgument", "number must be a backup number or null.")
     if not isinstance(overwrite, bool):
         raise AdminError("InvalidArgument", "overwrite must be true or false.")
     bucket = _bucket(call)
     key = _key(call, "key")
     new_key = _key(call, "new_key")
     if key is None:
-        raise AdminError("InvalidArgument", "key must be a text. An empty one means the whole bucket.")
+        raise AdminError("InvalidArgument", "key must be a string. An empty string means the whole bucket.")
     request = {"bucket": bucket, "key": key, "number": number, "overwrite": overwrite, "new_key": new_key}
     reply = _start(call, COPY, request)
-    log.info("%s gets %r back from the backups", call.caller, f"{bucket}/{key}")
+    log.info("%s is restoring %r from the backups", call.caller, f"{bucket}/{key}")
     return reply
 
 
@@ -159,14 +159,14 @@ def _document(jobs: SharedJobs, kind: str) -> Json | None:
 def _bucket(call: Call) -> str:
     name = call.content["bucket"]
     if not isinstance(name, str) or not re.fullmatch(r"[A-Za-z0-9][\w.-]{0,254}", name, re.ASCII):
-        raise AdminError("InvalidArgument", "bucket must be the name of a bucket.")
+        raise AdminError("InvalidArgument", "bucket must be a bucket name.")
     return name
 
 
 def _key(call: Call, member: str) -> str | None:
     text = call.content.get(member)
     if text is not None and not (isinstance(text, str) and _is_key(text)):
-        raise AdminError("InvalidArgument", f"{member} must be a text of at most 1,024 bytes in UTF-8.")
+        raise AdminError("InvalidArgument", f"{member} must be a string of at most 1,024 bytes in UTF-8.")
     return text
 
 

@@ -34,7 +34,7 @@ MAX_MESSAGES = 20
 """A result has this many notes and findings."""
 MAX_PAUSE = 30
 """Seconds between the attempts of a backup that waits for another one."""
-INTERRUPTION = "the process of the server that ran it has ended"
+INTERRUPTION = "the server process that ran it has exited"
 
 
 async def run_jobs(services: Services, commands: ChildCommands) -> None:
@@ -76,7 +76,7 @@ class _Job:
         try:
             result = await (self._back_up() if self._kind == BACKUP else self._read_backups())
         except OSError as error:
-            self._fail(f"its process cannot be started: {error.strerror}")
+            self._fail(f"its process could not be started: {error.strerror}")
         except CommandFailed as error:
             self._fail(str(error))
         else:
@@ -106,7 +106,7 @@ class _Job:
             await asyncio.sleep(pause)  # the other run may lack the latest writes
             pause = min(2 * pause, MAX_PAUSE)
         if ending.failure:
-            log.warning("the requested backup to %s has failed: %s", url, ending.failure)
+            log.warning("the requested backup to %s failed: %s", url, ending.failure)
             raise CommandFailed(ending.failure)
         if ending.is_postponed:
             raise CommandFailed("its process was stopped")
@@ -122,7 +122,7 @@ class _Job:
                 for line in await child.lines():
                     self._read_line(line)
                 if self._kind == LIST and monotonic() > deadline:  # a person can cancel the others
-                    raise CommandFailed(f"the target has not answered for {seconds_in_words(HANG_TIMEOUT)}")
+                    raise CommandFailed(f"the target has not responded for {seconds_in_words(HANG_TIMEOUT)}")
         if code not in (DONE, FOUND) or self._summary is None:
             raise CommandFailed(self._reason(code))
         if self._kind == LIST:
@@ -151,7 +151,7 @@ class _Job:
         if code in (INTERRUPTED, -signal.SIGTERM, -signal.SIGINT):
             return "its process was stopped"
         if code < 0:
-            return f"its process was killed by signal {-code}; it may have lacked memory"
+            return f"its process was killed by signal {-code}; it may have run out of memory"
         return self._last_line.removeprefix(ERROR) or f"its exit code was {code}"
 
 

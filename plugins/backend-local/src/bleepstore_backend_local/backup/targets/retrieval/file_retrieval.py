@@ -77,7 +77,9 @@ class FileRetrieval(RetrievalRun):
             self._drafts = self._cleanup.enter_context(private_folder(f"{OURS}get-", root))
             self._tree.spelling.probe(f"{self._drafts.name}/probe")
         except (FileExistsError, NotADirectoryError):
-            raise CommandFailed(f"{root}: is not a directory: name a different place with --to") from None
+            raise CommandFailed(
+                f"{root}: is not a directory: choose a different location with --to"
+            ) from None
         except OSError as error:
             raise CommandFailed(f"{root}: {error.strerror}") from error
 
@@ -101,7 +103,9 @@ class FileRetrieval(RetrievalRun):
                 self.unchanged += 1
             elif existing is not None and (existing.st_dev, existing.st_ino) in self._in_use:
                 purpose = self._in_use[existing.st_dev, existing.st_ino]
-                self._fail("refused", row, f"{path}: is in use ({purpose}): name a different place with --to")
+                self._fail(
+                    "refused", row, f"{path}: is in use ({purpose}): choose a different location with --to"
+                )
             elif existing is not None and not self._options.overwrite:
                 self._fail_as_existing(row, f"{path} exists with different content")
             else:
@@ -127,7 +131,7 @@ class FileRetrieval(RetrievalRun):
             backup.metadata, self._saved, row.key, prefix=self._choice.source.key
         )
         if reason:
-            self._report.note(f"The file of {row.key} is {self.place / name}, because {reason}.")
+            self._report.note(f"The file for {row.key} is {self.place / name}, because {reason}.")
         return self.place / name
 
     def _make_folder(self, folder: Path) -> None:
@@ -217,5 +221,5 @@ def _regular_file(path: Path) -> os.stat_result | None:
     except FileNotFoundError:
         return None
     if not stat.S_ISREG(status.st_mode):
-        raise FileExistsError(None, "exists and is not a regular file: name a different place with --to")
+        raise FileExistsError(None, "exists and is not a regular file: choose a different location with --to")
     return status

@@ -42,13 +42,13 @@ _HEADING = ("MODIFIED", "SIZE", "BACKUP", "BACKUP TIME", "IN STORE", "KEY")
 
 
 def configure(parser: ArgumentParser) -> None:
-    add_object_arguments(parser, "s3://BUCKET/PREFIX", "a bucket, and the beginning of the keys")
+    add_object_arguments(parser, "s3://BUCKET/PREFIX", "a bucket and a key prefix")
     parser.add_argument("--limit", metavar="N", type=_positive, help="print only the first N states")
 
 
 def _positive(text: str) -> int:
     if not (text.isascii() and text.isdigit() and int(text)):
-        raise ArgumentTypeError(f"{text!r} is not a number above 0")
+        raise ArgumentTypeError(f"{text!r} is not a positive number")
     return int(text)
 
 
@@ -74,9 +74,9 @@ async def _find(options: Namespace, wanted: Address, report: RetrievalReport) ->
     backups = f"{counted(searched, 'backup')} at {search.files.url}"
     message = f"{wanted}: {counted(total, 'state') if total else 'no key with this prefix'} in {backups}."
     if shown < total:
-        message += f" Shown: the first {shown:,}."
+        message += f" Showing the first {shown:,}."
     if total and any(point.metadata_only for point in search.points):
-        message += " These backups have only metadata, so they cannot bring a file back."
+        message += " These backups contain only metadata, so no files can be restored from them."
     return report.finish(
         message, has_found=total > 0, states=shown, truncated=shown < total, searched=searched
     )
@@ -108,7 +108,7 @@ def _print_states(search: PointSearch, store: PresentStore, bucket: str, limit: 
         )
         if not is_intact:
             report.add_finding(
-                "damaged", bucket, key, f"no backup has the data of the state in backup {number}"
+                "damaged", bucket, key, f"no backup contains the data for the state in backup {number}"
             )
 
 

@@ -37,8 +37,8 @@ _NOTHING = {"number": None, "overwrite_number": None, "restored": 0, "bytes": 0,
 def configure(parser: ArgumentParser) -> None:
     add_object_arguments(parser, "s3://BUCKET/KEY", "a key, a folder or a whole bucket")
     text = (
-        "another key or folder as s3://BUCKET/KEY, or a local path that begins with /, ./ or ../; a key is "
-        "put into a bucket, a directory, or a folder that ends with a slash"
+        "another key or folder as s3://BUCKET/KEY, or a local path that begins with /, ./ or ../; if this "
+        "is a bucket, a directory or ends with a slash, a single object is placed inside it"
     )
     parser.add_argument("--to", type=destination, metavar="DEST", help=text)
     text = (
@@ -61,7 +61,7 @@ def run(options: Namespace) -> int:
 
 
 async def _get_files(options: Namespace, wanted: Address, to: Path) -> int:
-    remedy = "name a bucket, and download the objects with `aws s3 sync`"
+    remedy = "restore into a bucket, and download the objects with `aws s3 sync`"
     if reason := system.not_on_windows("--to with a local path", remedy):
         raise CommandFailed(reason)
     report = RetrievalReport(options)
@@ -77,7 +77,9 @@ async def _get(options: Namespace, wanted: Address, to: Address | None) -> int:
     report = RetrievalReport(options)
     async with options.open_store(shared=True) as store:
         if to is None and (other := options.url or "").startswith("s3://") and await _is_own(store, other):
-            report.note(f"{other} is read as the URL of the backups. To name a new place, write --to {other}")
+            report.note(
+                f"{other} is interpreted as the backup URL. To restore to a new location, use --to {other}"
+            )
         await _prepare(store)
         wanted, to = _as_stored(store, wanted), to and _as_stored(store, to)
         with present_store(options) as present:
@@ -96,7 +98,7 @@ async def _is_own(store: Services, url: str) -> bool:
 async def _prepare(store: Services) -> None:
     """Make the store ready for writes. Raises CommandFailed, and the errors of the store."""
     if store.metadata.read_only:
-        raise CommandFailed("the store is a backup or is mounted read-only, so nothing can be brought back")
+        raise CommandFailed("the store is a backup or is mounted read-only, so nothing can be restored")
     if store.objects.keyring is not None:
         await store.objects.keyring.check()  # one message, instead of one for each object
     await store.metadata.current()
@@ -126,15 +128,15 @@ async def _retrieve(
         if choosing.has_similar_keys:
             message += f" Other keys begin with this name: {find_command(options, wanted)} lists them."
         elif "*" in wanted.key:
-            message += " A * is not a wildcard: name the folder."
+            message += " A * is not a wildcard: specify the folder."
         elif is_chosen:
             message += f" {find_command(options, wanted)} searches all backups."
         return report.finish(message, has_found=False, **_NOTHING)
     number = choice.point.number
     if choice.point.metadata_only:
-        text = f"backup {number} has only the metadata of a gateway or a served folder, and no data"
+        text = f"backup {number} contains only the metadata of a gateway or a served folder, and no data"
         report.add_finding("no-data", wanted.bucket, choice.source.key, text)
-        message = f"{wanted}: nothing was brought back. Use the backups of the cloud or the folder itself."
+        message = f"{wanted}: nothing was restored. Use the backups of the cloud or the folder itself."
         return report.finish(message, has_found=False, **_NOTHING | {"number": number})
     retrieval = make_run(options, search, choice)
     await retrieval.run()
@@ -148,14 +150,12 @@ async def _retrieve(
     newest = choice.overwrite_number
     if newest != number:
         report.note(
-            f"The newer backup {newest} also has {folder_of(wanted)}: to use it, give --number {newest}"
+            f"The newer backup {newest} also has {folder_of(wanted)}: to use it, pass --number {newest}"
         )
-    results = [
-        f"{counted(retrieval.restored, 'object')} ({format_bytes(retrieval.restored_bytes)}) brought back"
-    ]
+    results = [f"{counted(retrieval.restored, 'object')} ({format_bytes(retrieval.restored_bytes)}) restored"]
     for count, result in (
         (retrieval.unchanged, retrieval.unchanged_text),
-        (retrieval.failed, "not brought back"),
+        (retrieval.failed, "not restored"),
     ):
         results += [f"{count:,} {result}"] if count else []
     return report.finish(

@@ -52,9 +52,11 @@ def check_folder(options: Namespace, url: str, folder: Path) -> None:
     configured = (*store_folders(options.settings), *store_paths(options.settings))
     own_folders = {Path(os.path.realpath(path)) for path in configured}
     for ancestor in (real, *real.parents):
-        check_ordinary_folder(ancestor, "a path outside of them")
+        check_ordinary_folder(ancestor, "a path outside them")
         if ancestor in own_folders or is_backup(ancestor) or _has_store(ancestor):
-            raise CommandFailed(f"{ancestor}: has the files of a store or a backup: name a place outside")
+            raise CommandFailed(
+                f"{ancestor}: contains the files of a store or a backup: choose a location outside it"
+            )
 
 
 def files_in_use(options: Namespace, point: Point) -> dict[tuple[int, int], str]:

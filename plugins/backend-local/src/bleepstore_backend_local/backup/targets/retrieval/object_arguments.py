@@ -52,7 +52,10 @@ def _arrange(options: Namespace) -> None:
             options.directory = next((other for other in words if other != word and "://" not in other), None)
             prefix = (f"--prefix={wanted.key}",) if wanted.key else ()
             export = shlex.join(("bleepstore", "export", folder, "found", "--bucket", wanted.bucket, *prefix))
-            remedy = f"`{export}` copies the objects out, and `bleepstore import DIR found` into the store"
+            remedy = (
+                f"`{export}` copies the objects out, and `bleepstore import DIR found` copies them into the "
+                "store"
+            )
             raise plain_backup_refusal(Path(folder), remedy)
     arrange(options, words)
 
@@ -71,11 +74,11 @@ def object_address(text: str) -> Address:
         text.encode()
         check_key(named.key)
     except ArgumentTypeError as error:
-        raise CommandFailed(f"{error}: name the objects, such as s3://photos/2026/tax.pdf") from None
+        raise CommandFailed(f"{error}: specify the objects, such as s3://photos/2026/tax.pdf") from None
     except (UnicodeEncodeError, S3Error):
-        raise CommandFailed(f"{text}: a key has at most 1,024 bytes of UTF-8") from None
+        raise CommandFailed(f"{text}: a key can be at most 1,024 bytes of UTF-8") from None
     if HIDDEN in named.bucket:
-        raise CommandFailed(f"{text}: names a snapshot: restore a --trial, and fork the snapshot")
+        raise CommandFailed(f"{text}: is a snapshot: restore with --trial, and fork the snapshot")
     return named
 
 

@@ -70,9 +70,9 @@ async def note_older_points(options: Namespace, search: PointSearch, choice: Cho
             named.append(fullest)
     for point, further, different, _ in sorted(named, key=differences.index):
         report.note(
-            f"The older backup {point.number} of {format_time(point.time)} has "
-            f"{counted(further, 'further key')} and {counted(different, 'different key')}: "
-            f"to use it, give --number {point.number}"
+            f"The older backup {point.number} from {format_time(point.time)} has "
+            f"{counted(further, 'additional key')} and {counted(different, 'different key')}: to use it, "
+            f"pass --number {point.number}"
         )
 
     find = find_command(options, wanted)

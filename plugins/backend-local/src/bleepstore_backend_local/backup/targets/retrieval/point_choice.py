@@ -66,7 +66,8 @@ class PointChoice:
             if self._wanted != self._folder and (owner := self._owner(self._wanted, is_exact=True)):
                 if self._owner(self._folder):
                     search.report.note(
-                        f"The backup also has the folder {self._folder}: name it with its slash."
+                        f"The backup also has the folder {self._folder}: add the trailing slash to restore "
+                        "it."
                     )
                 choice = Choice(point, self._wanted, is_folder=False, owner=owner, overwrite_number=number)
                 return self._checked(choice)
@@ -115,7 +116,7 @@ class PointChoice:
         if (number := max(search.unreadable, default=0)) > point.number:
             raise CommandFailed(
                 f"{search.files.url}: backup {number} may have a newer state, but cannot be read: "
-                f"{search.unreadable[number]}. To use the earlier {describe_point(point)}, give --number "
+                f"{search.unreadable[number]}. To use the earlier {describe_point(point)}, pass --number "
                 f"{point.number}"
             )
         return choice

@@ -69,7 +69,7 @@ class PointSearch:
         size += sum(listed[point.number].size for point in self.points if point.number in listed)
         if size >= LARGE_DOWNLOAD:
             backups = counted(len(self.points), "backup")
-            self.report.note(f"The search of {backups} downloads up to {format_bytes(size)}.")
+            self.report.note(f"Searching {backups} downloads up to {format_bytes(size)}.")
 
     async def use_points(self, listed: Mapping[int, Listed]) -> None:
         """Make the search cover all these points."""

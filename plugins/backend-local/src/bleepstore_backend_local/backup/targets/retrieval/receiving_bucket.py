@@ -38,18 +38,18 @@ async def receiving_bucket(
     if (bucket := await store.metadata.bucket(name)) is None:
         bucket = await _create(store, name, backup, saved)
         report.note(
-            f"Created the bucket {name} for its owner. It is private, and has the encryption of the backup's "
-            "bucket, but not its policy, versioning, object lock, quota or rules."
+            f"Created the bucket {name} for its owner. It is private, and has the encryption settings of "
+            "the bucket in the backup, but not its policy, versioning, object lock, quota or rules."
         )
     if to is not None and not to.text.startswith(SCHEME):
         path = shlex.quote(f"./{to.text}")
         report.note(
-            f"--to {shlex.quote(to.text)} names a bucket. For a local file or folder, write --to {path}"
+            f"--to {shlex.quote(to.text)} refers to a bucket. For a local file or folder, use --to {path}"
         )
     if bucket.owner != saved.owner:
         raise CommandFailed(
-            f"the bucket {name} has another owner than {saved.name} had in the backup, so nothing was "
-            "copied: name a new bucket or one of the former owner with --to s3://BUCKET/"
+            f"the bucket {name} has a different owner than {saved.name} had in the backup, so nothing was "
+            "copied: use --to s3://BUCKET/ with a new bucket or one that belongs to the former owner"
         )
     return bucket
 
@@ -61,13 +61,13 @@ async def _create(store: Services, name: str, backup: Services, saved: BucketRec
         raise CommandFailed(f"--to: {name} is not a valid bucket name. A local path begins with /, ./ or ../")
     if (owner := store.accounts.by_id(saved.owner)) is None:
         raise CommandFailed(
-            f"{missing}, and no configured account is the owner that {saved.name} had in the backup: give "
-            "the configuration with that account as --config"
+            f"{missing}, and the account that owned {saved.name} in the backup is not configured: pass a "
+            "--config file that defines that account"
         )
     if _denies(await backup.metadata.bucket_document(saved.id, "policy")):
         raise CommandFailed(
-            f"{missing}, and would be more open without the policy of {saved.name}, which denies requests: "
-            "let its owner create it and set a policy, then run the command again"
+            f"{missing}, and would be less protected without the policy of {saved.name}, which denies "
+            "requests: have its owner create it and set a policy, then run the command again"
         )
     documents = dict(documents_of_owner(owner))
     for document in PROTECTIONS:
@@ -79,7 +79,9 @@ async def _create(store: Services, name: str, backup: Services, saved: BucketRec
     try:
         return await store.objects.create_bucket(command)
     except Refused as refused:
-        raise CommandFailed(f"the bucket {name} is just being created: run the command again") from refused
+        raise CommandFailed(
+            f"the bucket {name} is currently being created: run the command again"
+        ) from refused
     except S3Error as error:
         raise CommandFailed(f"the bucket {name} cannot be created: {error.message}") from error
 

@@ -167,7 +167,7 @@ class RetrievalRun(ABC):
                         del self._damaged[key]
                     if self.restored > restored:
                         self._report.note(
-                            f"{key} is damaged in backup {chosen.number}, and intact in {point.number}."
+                            f"{key} is damaged in backup {chosen.number}, but intact in {point.number}."
                         )
         for key in [*self._damaged]:
             self._fail_as_damaged(key)
@@ -181,7 +181,7 @@ class RetrievalRun(ABC):
                 break
             if (size, etag) != (damaged.row.size, damaged.row.etag):
                 self._fail_as_damaged(
-                    key, f". Backup {point.number} has an earlier state: give --number {point.number}"
+                    key, f". Backup {point.number} has an earlier state: pass --number {point.number}"
                 )
             elif damaged.tried != _data_of(point, *data):
                 damaged.tried = _data_of(point, *data)
@@ -201,12 +201,12 @@ class RetrievalRun(ABC):
         chosen = self._choice.point.number
         newest = self._choice.overwrite_number
         if chosen == newest:
-            advice = f"To replace it, give --overwrite, which uses backup {newest}; to keep both, --to"
+            advice = f"To replace it, pass --overwrite, which uses backup {newest}; to keep both, use --to"
         else:
             # Advice to overwrite from the chosen point would also revert the intact objects.
             advice = (
-                f"Backup {chosen} may be outdated. If the present content is wrong, give --overwrite, which "
-                f"uses backup {newest}; to keep both, --to"
+                f"Backup {chosen} may be outdated. If the current content is wrong, pass --overwrite, which "
+                f"uses backup {newest}; to keep both, use --to"
             )
         self._fail("exists", row, f"{conflict}. {advice}")
 

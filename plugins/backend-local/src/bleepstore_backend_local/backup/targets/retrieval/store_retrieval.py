@@ -25,7 +25,7 @@ from bleepstore_backend_local.backup.targets.retrieval.point_search import (
 from bleepstore_backend_local.backup.targets.retrieval.receiving_bucket import receiving_bucket
 from bleepstore_backend_local.backup.targets.retrieval.retrieval_run import RetrievalRun, needs_customer_key
 
-_CONFLICT = "the store has another object with this key"
+_CONFLICT = "the store has a different object with this key"
 
 
 def _text_of(error: Exception) -> str:
@@ -91,7 +91,7 @@ class StoreRetrieval(RetrievalRun):
         try:
             check_key(key)
             if stored_key(dialect, key) != key:
-                raise Unsupported("no request can name this key in the dialect of the store")
+                raise Unsupported("no request can address this key in the store's dialect")
             if dialect is not None and key != row.key:
                 dialect.check_new_key(key)
             version = await self._copy.copy(backup, row, key)

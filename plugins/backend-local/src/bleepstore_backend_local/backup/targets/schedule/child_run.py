@@ -62,17 +62,17 @@ async def run_child(
                     return Ending(failure=f"it made no progress for {waited}, and was stopped")
             return _ending(child.code, [*first, *last])
     except OSError as error:
-        return Ending(failure=f"its process cannot be started: {error.strerror}")
+        return Ending(failure=f"its process could not be started: {error.strerror}")
 
 
 def _ending(code: int, lines: list[str]) -> Ending:
     if code in (BUSY, INTERRUPTED, -signal.SIGTERM, -signal.SIGINT):
         return Ending(is_postponed=True, is_busy=code == BUSY)
     if code < 0:
-        return Ending(failure=f"its process was killed by signal {-code}; it may have lacked memory")
+        return Ending(failure=f"its process was killed by signal {-code}; it may have run out of memory")
     warnings = [line.removeprefix(ERROR) for line in lines if line.startswith(ERROR)]
     if any(line.startswith("Traceback") for line in lines):
-        log.error("the backup has failed:\n%s", "\n".join(lines))
+        log.error("the backup failed:\n%s", "\n".join(lines))
     elif code in (DONE, FOUND):
         result = [line for line in lines if not line.startswith(ERROR)]
         return Ending(result=result, warnings=warnings, has_findings=code == FOUND)

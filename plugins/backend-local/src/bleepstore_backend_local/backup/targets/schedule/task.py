@@ -129,7 +129,7 @@ class BackupTask:
 
     async def _back_up(self, services: Services, directory: Path, timing: Timing) -> None:
         """Make one run, and plan the next."""
-        services.report("backup", f"sends a backup to {self._url}")
+        services.report("backup", f"sending a backup to {self._url}")
         began = services.clock()
         previous_pause = timing.pause
         previous_runs = recorded_runs(directory)
@@ -162,13 +162,13 @@ class BackupTask:
         has_outgrown_interval = previous_pause == self._every and timing.pause > previous_pause
         if has_outgrown_interval:
             log.warning(
-                "backups are made every %s, and not by backup.every: the pause is 20 times as long as a copy "
-                "of the database takes",
+                "backups are made every %s, less often than backup.every: the pause is 20 times as long as "
+                "it takes to copy the database",
                 seconds_in_words(timing.pause / 1000),
             )
 
     def _record_failure(self, directory: Path, began: int, failure: str) -> None:
-        log.warning("the backup to %s has failed: %s", self._url, failure)
+        log.warning("the backup to %s failed: %s", self._url, failure)
         command = self._schedule.command
         run = BackupRun(place=self._url, began=began, every=self._every, command=command, failure=failure)
         record_failure(directory, run)

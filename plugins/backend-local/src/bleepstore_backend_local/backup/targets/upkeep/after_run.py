@@ -149,7 +149,7 @@ class Upkeep:
                 await self._check_and_prune(listing, known, point, state, suspect_blobs)
         except _FAULTS as failure:
             self._facts.must_check = True
-            self._update_findings(f"The check of the backups has failed: {failure}.")
+            self._update_findings(f"The backup check failed: {failure}.")
 
     def _report_owner_fault(self) -> None:
         """Report if a run had to write ``owner/store`` again. Other files may be hit, so a check is due."""
@@ -325,7 +325,7 @@ class Upkeep:
     def _end_check(self, check: DailyCheck, began: int) -> None:
         """Record the check as complete, unless its time ran out. That alone does not prevent pruning."""
         if check.blobs.is_out_of_time:
-            self.lines.append("The next backup continues the check of the files at the target.")
+            self.lines.append("The next backup will continue checking the files at the target.")
             return
 
         summary = check.summary

@@ -157,7 +157,7 @@ async def check_key(files: TargetFiles, catalog: Catalog) -> None:
         faults = (owner_fault, *catalog.unreadable.values())
         if any(isinstance(fault, OtherKey) for fault in faults):
             raise CommandFailed(
-                f"{files.url}: its backups were encrypted with another key: use that one"
+                f"{files.url}: its backups were encrypted with a different key: use that key"
             ) from None
         raise CommandFailed(f"{files.url}: {owner_fault}, and no backup can be read") from None
 

@@ -127,7 +127,7 @@ def _read_record(options: Namespace, url: str) -> Facts:
         return recorded_facts(folder_for(directory, url))
     except (OSError, sqlite3.Error) as error:
         print_error(
-            f"warning: {directory}: its record cannot be read, so lost backups are not noticed: {error}"
+            f"warning: {directory}: its record cannot be read, so lost backups cannot be detected: {error}"
         )
         return Facts({})
 
@@ -139,9 +139,8 @@ def _loss_finding(url: str, numbers: list[int]) -> str:
 
     ranges = ", ".join(as_ranges(numbers))
     return (
-        f"The target lacks {counted(len(numbers), 'backup')} of this store ({ranges}): "
-        "it was rolled back, or files were deleted. To save the present state, run "
-        f"`bleepstore backup DIR {shlex.quote(url)}`."
+        f"The target lacks {counted(len(numbers), 'backup')} of this store ({ranges}): it was rolled back, "
+        f"or files were deleted. To save the current state, run `bleepstore backup DIR {shlex.quote(url)}`."
     )
 
 
@@ -154,14 +153,14 @@ async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> 
     # The check takes no lock, so the point can expire while it is read. Its missing files are not damage.
     if findings and await files.size(point.file) is None:
         raise CommandFailed(
-            f"{files.url}: backup {point.number} was deleted during its check: check another one"
+            f"{files.url}: backup {point.number} was deleted while it was being checked: check another one"
         )
 
     name = f"{describe_point(point)} ({Contents(point.objects, point.object_bytes)})"
     if findings.is_fatal:
         summary = f"{name}, cannot be restored."
     elif findings:
-        summary = f"{name}, can be restored only in part."
+        summary = f"{name}, can only be partially restored."
     else:
         summary = f"{name}, can be restored. Read its database and {check.amount_read}."
     return _PointResult(point.number, summary, findings)
@@ -202,9 +201,7 @@ def _record_result(
         record_folder = _own_record_folder(directory, url)
         if directory is None or record_folder is None:
             if findings.files:
-                return [
-                    "To have bad files sent again, run this check as the user of the server, with its DIR."
-                ]
+                return ["To have bad files sent again, run this check as the server's user, with its DIR."]
             return []
 
         # An intact newest point also ends the warning that files had to be sent again.
@@ -220,7 +217,9 @@ def _record_result(
         return [f"{error.filename or directory}: {error.strerror}, so this check is not recorded."]
 
     if findings.files:
-        return ["The next backup sends the bad files again, as far as the store still has their data."]
+        return [
+            "The next backup will send the bad files again, provided that the store still has their data."
+        ]
     return []
 
 

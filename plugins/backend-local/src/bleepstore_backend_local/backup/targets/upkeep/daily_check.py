@@ -219,8 +219,8 @@ class DailyCheck:
             broken_numbers += self._unreadable_numbers
             ranges = as_ranges(broken_numbers) + as_ranges(lost)
             sentences.append(
-                f"{_first_of(faults[0], len(faults))}, so no old backups are deleted. Put it back, or give "
-                f"up its backups with `bleepstore backups remove {url} {' '.join(ranges[:MAX_NAMED])}`."
+                f"{_first_of(faults[0], len(faults))}, so no old backups are deleted. Put it back, or "
+                f"abandon its backups with `bleepstore backups remove {url} {' '.join(ranges[:MAX_NAMED])}`."
             )
 
         spoilt = self.blobs.spoilt
@@ -233,9 +233,9 @@ class DailyCheck:
             (example,) = examples.values()
             count = self._tables.value("SELECT count(*) FROM bad")
             sentences.append(
-                f"{_first_of(example, count)}, and the store has no intact copy. This hits "
+                f"{_first_of(example, count)}, and the store has no intact copy. This affects "
                 f"{counted(len(self.incomplete), 'backup')}: `bleepstore backups check {url} --number "
-                f"{max(self.incomplete)}` names the objects."
+                f"{max(self.incomplete)}` lists the objects."
             )
         return sentences
 

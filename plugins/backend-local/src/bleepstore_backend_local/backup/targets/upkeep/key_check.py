@@ -51,16 +51,18 @@ class KeyFindings(NamedTuple):
         ``is_saved`` and ``fits`` describe the key in the point, and ``local_fits`` the key on this machine.
         """
         if fits:
-            self.notes.append(f"It has {name}, which fits.")
+            self.notes.append(f"It includes {name}, which matches its data.")
             return
 
         if local_fits:
-            advice = "The one on this machine fits: keep a copy elsewhere."
+            advice = "The one on this machine matches: keep a copy elsewhere."
         else:
             advice = f"Without it, {loss}."
 
         if is_saved:
-            self.faults.append(f"The backup has {name}, but it lacks keys that are needed. {advice}")
+            self.faults.append(
+                f"The backup includes {name}, but some required keys are missing from it. {advice}"
+            )
         else:
             self.notes.append(f"A restore also needs {name}, which the backup lacks. {advice}")
 
@@ -85,8 +87,8 @@ def _check_key_file_of_users(findings: KeyFindings, point: Point, database: Path
         # A point that lacks the file has the path where its store kept it.
         local_file = settings.auth.key_file or Path(point.needed_files.get(KEY_FILE, saved_file))
         findings.judge(
-            f"the key file of the users ({KEY_FILE})",
-            "users cannot sign",
+            f"the users' key file ({KEY_FILE})",
+            "users cannot authenticate",
             is_saved=KEY_FILE in point.secrets,
             fits=has_keys_of_users(saved_file, database),
             local_fits=has_keys_of_users(local_file, database),

@@ -21,9 +21,9 @@ from bleepstore_backend_local.backup.targets.upkeep.target_arguments import add_
 
 _MEANINGS = {
     "damaged": "it lacks data that was damaged in the store",
-    "metadata only": "the data of its objects is in the cloud or the folder that the store serves",
+    "metadata only": "its object data is in the cloud or the served folder",
     "other history": "it was made before a restore, or by another copy of the store",
-    "unreadable": "it cannot be restored, and no old backups are deleted until it is mended or removed",
+    "unreadable": "it cannot be restored, and no old backups are deleted until it is repaired or removed",
 }
 
 

@@ -111,7 +111,7 @@ class PointCheck:
             return findings
 
         if self._point.metadata_only:
-            findings.notes.append("It has only metadata. The data of its objects was not checked.")
+            findings.notes.append("It contains only metadata. Its object data was not checked.")
         else:
             await self._check_blobs(scan)
         async for inline in scan.inline_blobs(ENDINGS):

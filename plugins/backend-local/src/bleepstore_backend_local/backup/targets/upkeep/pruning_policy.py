@@ -52,13 +52,13 @@ class TargetState:
 class Reason(Enum):
     """Why nothing may be deleted."""
 
-    UNCHANGED = "the run has made no new point"
-    OTHER_WRITER = "another node or copy has made the newest point, which may name any file"
-    BROKEN_FILE = "a point or base cannot be read, so its blobs are unknown"
-    LOST_POINT = "a point is missing, and needs its blobs if it is put back"
-    STRAY_FILE = "an unknown file may be a damaged point"
-    SPOILT_BLOB = "the target damages new files, so only old points may be intact"
-    INCOMPLETE_POINT = "the newest point lacks a blob, and the full target cannot take another point"
+    UNCHANGED = "the run made no new backup"
+    OTHER_WRITER = "another node or copy made the newest backup, which may refer to any file"
+    BROKEN_FILE = "a backup or base cannot be read, so its blobs are unknown"
+    LOST_POINT = "a backup is missing, and needs its blobs if it is put back"
+    STRAY_FILE = "an unknown file may be a damaged backup"
+    SPOILT_BLOB = "the target damages new files, so only old backups may be intact"
+    INCOMPLETE_POINT = "the newest backup lacks a blob, and the target is too full for another backup"
 
 
 @dataclass(frozen=True, slots=True)

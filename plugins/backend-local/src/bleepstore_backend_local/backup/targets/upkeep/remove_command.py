@@ -61,9 +61,9 @@ class _Selection(NamedTuple):
 
 def configure(parser: ArgumentParser) -> None:
     add_target_arguments(parser)
-    text = f"the number of a backup in `bleepstore backups`, a range such as 3-7, or {STRAYS} for stray files"
+    text = f"a backup number from `bleepstore backups`, a range such as 3-7, or {STRAYS} for stray files"
     parser.add_argument("numbers", nargs="+", metavar="NUMBER", help=text)
-    parser.add_argument("--yes", action="store_true", help="do not ask for a confirmation")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     parser.set_defaults(arrange=_arrange)
 
 
@@ -76,9 +76,7 @@ def _arrange(options: Namespace) -> None:
     while words and _NUMBERS.fullmatch(words[-1]):
         options.numbers.insert(0, words.pop())
     if not options.numbers:
-        raise CommandFailed(
-            "the last argument must be the number of a backup, which `bleepstore backups` shows"
-        )
+        raise CommandFailed("the last argument must be a backup number, as shown by `bleepstore backups`")
 
     arrange(options, words)
 
@@ -91,13 +89,15 @@ def run(options: Namespace) -> int:
 
     removed = sorted(set(numbers) - set(lost_numbers))
     lines = [
-        f"{url}: backup {number} was already gone, and is not reported as missing." for number in lost_numbers
+        f"{url}: backup {number} was already gone, and will not be reported as missing."
+        for number in lost_numbers
     ]
     if removed:
         noun = "backups" if len(removed) > 1 else "backup"
         names = f"{noun} {', '.join(as_ranges(removed))}"
         lines.append(
-            f"{url}: removed {names}. Files that no other backup needs are deleted after a new backup."
+            f"{url}: removed {names}. Files that no other backup needs will be deleted after the next new "
+            "backup."
         )
     lines += [f"{url}: deleted the stray file {printable(name)}." for name in strays]
 

@@ -21,7 +21,7 @@ def note_resent(record: LocalRecord, now: int, count: int, example: str) -> str:
     cause = _MISSING if example.endswith("is missing") else _DAMAGED
     text = f"Sent {counted(count, 'bad file')} again: {example}. The likely cause is {cause}."
     with record.transaction():
-        record.facts.resent = f"{text} That was at {format_time(now)}."
+        record.facts.resent = f"{text} This happened at {format_time(now)}."
         record.facts.resent_at = now
     return text
 

@@ -19,7 +19,7 @@ from bleepstore_backend_local.backup.targets.opening import section_of
 
 
 def add_target_arguments(parser: ArgumentParser) -> None:
-    text = "the place of the backups (default: backup.to, else the URL of the last backup of DIR)"
+    text = "the backup URL (default: backup.to, or else the URL that DIR was last backed up to)"
     parser.add_argument("url", nargs="?", metavar="URL", help=text)
     add_key_option(parser)
     add_json_option(parser)
@@ -39,7 +39,7 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
         if str(folder) in ACTIONS and not folder.is_dir():
             raise CommandFailed(f"{folder}: the action comes first: bleepstore backups {folder} ...")
         if is_present(folder / POINTS):
-            raise CommandFailed(f"{folder}: give this folder as a URL: {folder.absolute().as_uri()}")
+            raise CommandFailed(f"{folder}: specify this folder as a URL: {folder.absolute().as_uri()}")
         if is_present(folder / BACKUP_MARKER):
             raise plain_backup_refusal(folder, f"`bleepstore scrub {shlex.quote(str(folder))}` checks it")
     if folders[1:] or not all(Path(folder).is_dir() for folder in folders):
@@ -54,7 +54,7 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
 def plain_backup_refusal(folder: Path, remedy: str) -> CommandFailed:
     """The error for a backup in a plain folder. ``remedy`` is left out if the backup has no objects."""
     if not is_present(folder / OBJECTS):
-        remedy = "It has only metadata, so it has no files to check or to bring back"
+        remedy = "It contains only metadata, so it has no files to check or restore"
     return CommandFailed(
         f"{folder}: is a backup in a plain folder, and this command is for backups at a URL. {remedy}"
     )
@@ -79,6 +79,5 @@ def url_of(options: Namespace) -> str:
     if urls := [run.place for run in runs if run.number and is_url(run.place)]:
         return urls[-1]
     raise CommandFailed(
-        "name the URL of the backups, such as s3://BUCKET/PREFIX, or a configuration that has backup.to with "
-        "--config"
+        "specify the backup URL, such as s3://BUCKET/PREFIX, or pass a --config file that sets backup.to"
     )
