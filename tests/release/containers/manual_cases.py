@@ -12,7 +12,7 @@ from tests.support.code_blocks import DOCS, files, section_of
 from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.system
-INSTALLATION = ("start/installation.md", "Container")
+INSTALLATION = ("start/installation.md", "Docker")
 GATEWAY = ("operate/gateways.md", "Gateway to MinIO")
 CI = ("testing/ci.md", "Docker Compose")
 
