@@ -1,6 +1,6 @@
 """Generates the table of all S3 operations and their status in ``docs/reference/operations.md``.
 
-``python tools/operations_table.py`` writes it between two marks in the page.
+``python tools/operations_table.py`` writes it between two markers in the page.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ def table() -> str:
         by_status[status(row)].append(row)
     works, unset, unbuilt = (len(rows) for rows in by_status.values())
     lines = [
-        f"The table follows the model of S3 in botocore {model_version()}.",
-        f"{works} operations work. {unset} operations answer as AWS does for a bucket with *{UNSET}*,",
-        f"because many tools call them. {unbuilt} operations answer `501 NotImplemented`. The table does not",
-        f"contain {' and '.join(sorted(EXCLUDED))}.",
+        f"The table is based on the S3 model in botocore {model_version()}.",
+        f"{works} operations work. {unset} operations respond as AWS does for a bucket with *{UNSET}*,",
+        f"because many tools call them. {unbuilt} operations return `501 NotImplemented`. The table",
+        f"omits {' and '.join(sorted(EXCLUDED))}.",
         "",
-        "| operation | request | |",
+        "| operation | request | status |",
         "|---|---|---|",
     ]
     for name, rows in by_status.items():
         for row in rows:
             note = f"{name} with a plugin" if row in FALLBACK_ROWS else name
-            note += ", except with cold storage for tests" if row.name == "RestoreObject" else ""
+            note += ", except on test servers with cold storage" if row.name == "RestoreObject" else ""
             lines.append(f"| {' / '.join((row.name, *row.aliases))} | `{request(row)}` | {note} |")
     return "\n".join(lines) + "\n"
 
@@ -66,7 +66,7 @@ def request(row: Operation) -> str:
 
 
 def replaced(text: str) -> str:
-    """The page with a new table. Raises ValueError if its marks are missing."""
+    """The page with a new table. Raises ValueError if its markers are missing."""
     return replace_part(text, "operations", table())
 
 

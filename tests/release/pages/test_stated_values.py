@@ -11,55 +11,49 @@ from tests.release.pages.manual_pages import ROOT
 
 UNITS = {"": 1, "KiB": 1024, "MiB": 1024**2, "GiB": 1024**3, "TiB": 1024**4}
 FIXED_LIMITS = {
-    "size of one CopyObject or UploadPartCopy": "bleepstore.s3.copy_operations.MAX_COPY_BYTES",
-    "parts of an object": "bleepstore.s3.upload.part.MAX_PARTS",
-    "minimum size of a part, except the last": "bleepstore.s3.upload.complete.MIN_PART_BYTES",
-    "bytes of a key, in UTF-8": "bleepstore.objects.name_rules.MAX_KEY_BYTES",
-    "user metadata of an object, names and values": "bleepstore.http.object_headers.MAX_METADATA_BYTES",
-    "tags of an object": "bleepstore.s3.tags.MAX_OBJECT_TAGS",
-    "characters of a tag's key": "bleepstore.s3.tags.MAX_KEY_LENGTH",
-    "characters of a tag's value": "bleepstore.s3.tags.MAX_VALUE_LENGTH",
-    "annotations of a version": "bleepstore.metadata.object_annotations.MAX_ANNOTATIONS",
-    "size of an annotation": "bleepstore.s3.object.annotation_operations.MAX_VALUE_BYTES",
-    "tags of a bucket": "bleepstore.s3.tags.MAX_BUCKET_TAGS",
-    "size of a bucket policy": "bleepstore.auth.policies.bucket_policy.MAX_DOCUMENT_BYTES",
-    "grants of an ACL": "bleepstore.auth.policies.acl.MAX_GRANTS",
-    "snapshots of a bucket": "bleepstore.metadata.bucket_copies.MAX_SNAPSHOTS",
-    "snapshots and forks of a bucket that are being copied": "bleepstore.metadata.bucket_copies.MAX_RUNNING",
+    "CopyObject or UploadPartCopy size": "bleepstore.s3.copy_operations.MAX_COPY_BYTES",
+    "parts per object": "bleepstore.s3.upload.part.MAX_PARTS",
+    "minimum part size, except for the last part": "bleepstore.s3.upload.complete.MIN_PART_BYTES",
+    "object key length, in UTF-8 bytes": "bleepstore.objects.name_rules.MAX_KEY_BYTES",
+    "user metadata per object (names and values)": "bleepstore.http.object_headers.MAX_METADATA_BYTES",
+    "tags per object": "bleepstore.s3.tags.MAX_OBJECT_TAGS",
+    "characters in a tag key": "bleepstore.s3.tags.MAX_KEY_LENGTH",
+    "characters in a tag value": "bleepstore.s3.tags.MAX_VALUE_LENGTH",
+    "annotations per version": "bleepstore.metadata.object_annotations.MAX_ANNOTATIONS",
+    "annotation size": "bleepstore.s3.object.annotation_operations.MAX_VALUE_BYTES",
+    "tags per bucket": "bleepstore.s3.tags.MAX_BUCKET_TAGS",
+    "bucket policy size": "bleepstore.auth.policies.bucket_policy.MAX_DOCUMENT_BYTES",
+    "grants per ACL": "bleepstore.auth.policies.acl.MAX_GRANTS",
+    "snapshots per bucket": "bleepstore.metadata.bucket_copies.MAX_SNAPSHOTS",
+    "snapshots and forks in progress per bucket": "bleepstore.metadata.bucket_copies.MAX_RUNNING",
     "CORS rules": "bleepstore.s3.bucket.cors.MAX_RULES",
     "lifecycle rules": "bleepstore.xml.elements.MAX_ITEMS",
     "replication rules": "bleepstore_features.replication.checks.MAX_RULES",
     "notification rules": "bleepstore_features.notifications.checks.MAX_RULES",
-    "routing rules of a website": "bleepstore_features.websites.checks.MAX_RULES",
-    "inventory, analytics, metrics or tiering configurations, of each kind": (
+    "website routing rules": "bleepstore_features.websites.checks.MAX_RULES",
+    "inventory, analytics, metrics or tiering configurations (each)": (
         "bleepstore.s3.bucket.identified_configurations.MAX_CONFIGURATIONS"
     ),
-    "keys of one DeleteObjects": "bleepstore.s3.object.delete.MAX_KEYS",
-    "fields of a browser form, before the file": "bleepstore.http.forms.MAX_FIELD_BYTES",
-    "seconds for which a presigned URL of Signature Version 4 is valid": (
-        "bleepstore.auth.signatures.sigv4.WEEK"
-    ),
-    "requests that a server for tests remembers": "bleepstore_testing.rehearsal.request_log.CAPACITY",
-    "faults and holds, on a server for tests": "bleepstore_testing.rehearsal.faults.fault_calls.MAX_FAULTS",
-    "seconds for which a fault delays a request": (
-        "bleepstore_testing.rehearsal.faults.fault_members.MAX_DELAY"
-    ),
-    "access keys of a user": "bleepstore.auth.iam_rules.MAX_ADDED_KEYS",
-    "the same for AWS's CreateAccessKey": "bleepstore_iam.access_keys.MAX_ACCESS_KEYS",
-    "characters of a session policy, without white space": "bleepstore_iam.sts.MAX_POLICY",
-    "characters of a session token": "bleepstore.auth.users.session_tokens.MAX_TOKEN_LENGTH",
+    "keys per DeleteObjects request": "bleepstore.s3.object.delete.MAX_KEYS",
+    "POST form fields that precede the file": "bleepstore.http.forms.MAX_FIELD_BYTES",
+    "presigned URL expiration (Signature Version 4), in seconds": ("bleepstore.auth.signatures.sigv4.WEEK"),
+    "recorded requests": "bleepstore_testing.rehearsal.request_log.CAPACITY",
+    "faults and holds": "bleepstore_testing.rehearsal.faults.fault_calls.MAX_FAULTS",
+    "fault delay, in seconds": ("bleepstore_testing.rehearsal.faults.fault_members.MAX_DELAY"),
+    "access keys per user": "bleepstore.auth.iam_rules.MAX_ADDED_KEYS",
+    "access keys per user with IAM CreateAccessKey": "bleepstore_iam.access_keys.MAX_ACCESS_KEYS",
+    "characters in a session policy, excluding whitespace": "bleepstore_iam.sts.MAX_POLICY",
+    "characters in a session token": "bleepstore.auth.users.session_tokens.MAX_TOKEN_LENGTH",
     "managed policies attached to a user or group": "bleepstore.auth.iam_rules.MAX_ATTACHED",
-    "characters of a managed policy, without white space": ("bleepstore.auth.iam_rules.MAX_MANAGED_POLICY"),
-    "versions of a managed policy": "bleepstore.auth.iam_rules.MAX_VERSIONS",
-    "folders of a user's policies that the console lists": (
+    "characters in a managed policy, excluding whitespace": ("bleepstore.auth.iam_rules.MAX_MANAGED_POLICY"),
+    "versions per managed policy": "bleepstore.auth.iam_rules.MAX_VERSIONS",
+    "folders that the console lists from a user's policies": (
         "bleepstore_admin.calls.own_folder_calls.MAX_FOLDERS"
     ),
-    "characters of all inline policies of a user or group": ("bleepstore.auth.iam_rules.MAX_INLINE_POLICIES"),
-    "batch jobs of an account that have not ended": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
-    "steps in which a server for tests ages a bucket": "bleepstore_testing.rehearsal.age_call.MAX_STEPS",
-    "days of a restored copy, on a server for tests": (
-        "bleepstore_testing.rehearsal.cold.restore_object.MAX_DAYS"
-    ),
+    "total inline policy characters per user or group": ("bleepstore.auth.iam_rules.MAX_INLINE_POLICIES"),
+    "unfinished batch jobs per account": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
+    "steps when aging a bucket": "bleepstore_testing.rehearsal.age_call.MAX_STEPS",
+    "lifetime of a restored copy, in days": ("bleepstore_testing.rehearsal.cold.restore_object.MAX_DAYS"),
 }
 """The constants of the rows in ``docs/reference/limits.md`` that name no setting."""
 
