@@ -10,7 +10,7 @@ pytestmark = pytest.mark.system
 PAGE = "from-minio/compose.md"
 SHOP = "https://shop.example"
 SHOP_KEYS = ("shop", "the-secret-of-shop")
-WITH_MINIO = changed(files(PAGE, "An example")["compose.yaml"], PAGE, "Replace the image of mc")
+WITH_MINIO = changed(files(PAGE, "An example")["compose.yaml"], PAGE, "Replace the mc image")
 WITH_JOB = changed(WITH_MINIO, PAGE, "Change the image")
 WITHOUT_JOB = files(PAGE, "Remove the setup job")["compose.yaml"]
 

@@ -85,20 +85,20 @@ def _has_wider_deny(case: Difference) -> bool:
 
 
 KNOWN: dict[str, Callable[[Difference], bool]] = {
-    "`NotAction`, and a deny about versions or for buckets such as `*-logs`": _has_wider_deny,
-    "GetObjectAttributes for a version, with a deny of `s3:GetObject`": lambda case: (
+    "`NotAction`, or a Deny on versions or on bucket patterns such as `*-logs`": _has_wider_deny,
+    "GetObjectAttributes for a version, when `s3:GetObject` is denied": lambda case: (
         case.request.operation == "attributes"
         and case.sends("versionId")
         and case.has(r's3:(Get|\*)Object"', "Deny")
     ),
-    'an allow of `"Action": "*"` with resources of S3': lambda case: case.has(r'"Action": \["\*"\]', "Allow"),
+    'allowing `"Action": "*"` on S3 resources': lambda case: case.has(r'"Action": \["\*"\]', "Allow"),
     "an upload with a legal hold": lambda case: case.ours == DENIED and case.sends("object-lock-legal-hold"),
     "a policy in the IAM API or the configuration": lambda case: (
         case.theirs == ACCEPTED and "invalid policy" in case.ours and "condition" in case.ours.lower()
     ),
     "a condition on tags, versions, locks, the copy source or the age of a signature": _has_unchecked_value,
     "`aws:SourceIp` behind a proxy": lambda case: case.has("SourceIp") and case.sends("X-Forwarded|X-Real"),
-    "a key with `//` inside": lambda case: case.ours != DENIED and case.sends(r"(home|secret)//"),
+    "a key that contains `//`": lambda case: case.ours != DENIED and case.sends(r"(home|secret)//"),
     _PART_SOURCE: lambda case: case.request.operation == "copy-part" and case.sends(r"source': '/?\w+//"),
 }
 """The first cell of each row of the manual, and the differences that it explains."""
