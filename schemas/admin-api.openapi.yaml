@@ -3,8 +3,9 @@ info:
   title: BleepStore admin API
   version: "1.0"
   description: >-
-    All paths below /_bleepstore/, which do not belong to S3. If the host name contains a bucket
-    (virtual-host style), these paths are keys of that bucket.
+    The paths under /_bleepstore/, which are not part of S3. If the host name contains a bucket (virtual-host style),
+    these paths are object keys in that bucket instead. specs/admin-api.md describes signing, permissions, errors and
+    pagination.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -14,11 +15,11 @@ paths:
   /_bleepstore/health/live:
     get:
       operationId: live
-      summary: Check that the process answers.
+      summary: Check that the process responds.
       security: []
       responses:
         "200":
-          description: The process answers.
+          description: The process is running.
           content:
             application/json:
               schema:
@@ -26,12 +27,12 @@ paths:
   /_bleepstore/health/ready:
     get:
       operationId: ready
-      summary: Check that metadata and storage can answer requests.
+      summary: Check that metadata and storage can serve requests.
       security: []
       parameters:
         - name: files
           in: query
-          description: A node of a cluster also answers 503 while it counts or fetches its files.
+          description: A cluster node also returns 503 while it counts or fetches its files.
           schema:
             type: boolean
       responses:
@@ -90,7 +91,7 @@ paths:
   /_bleepstore/v1/server:
     get:
       operationId: GetServer
-      summary: Version, processes, engines and disks of the server. In a cluster, of the node that gets the request.
+      summary: The version, workers, engines, disks and disabled features of this server or node.
       responses:
         "200":
           description: The state of the server.
@@ -147,7 +148,12 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/quota:
     put:
       operationId: SetBucketQuota
-      summary: Set the quota of a bucket. Existing objects stay.
+      summary: Set a bucket's quota. null means unlimited. Existing objects are kept.
+      description: >-
+        Quotas count more than the sizes that this API reports (see docs/secure/quotas.md). A quota stays in effect
+        until it is set again, or until the server starts with a changed quota in its configuration. Deleting a bucket
+        deletes its quota, and a new bucket with the same name has none. For a limit that always applies, use
+        SetAccountQuota.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -168,7 +174,8 @@ paths:
   /_bleepstore/v1/accounts:
     get:
       operationId: ListAccounts
-      summary: The accounts of the configuration, with the usage and quota of all their buckets together.
+      summary: The configured accounts, each with its total usage and quota.
+      description: Objects written by users belong to the root account.
       responses:
         "200":
           description: All accounts.
@@ -181,7 +188,10 @@ paths:
   /_bleepstore/v1/accounts/{account}/quota:
     put:
       operationId: SetAccountQuota
-      summary: Set the quota for all buckets of an account together.
+      summary: Set the total quota for all of an account's buckets. null means unlimited.
+      description: >-
+        The quota stays in effect until it is set again, or until the server starts with a changed quota in its
+        configuration.
       parameters:
         - $ref: "#/components/parameters/Account"
       requestBody:
@@ -238,6 +248,9 @@ paths:
     get:
       operationId: ListExpirations
       summary: Objects that the lifecycle rules of a bucket will remove. This call removes nothing.
+      description: >-
+        Lists, by key, what lifecycle rules and the keep_deleted setting will remove or change by the next midnight
+        (UTC), or by the midnight that days selects.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/After"
@@ -271,7 +284,8 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/keep-deleted:
     get:
       operationId: GetKeepDeleted
-      summary: For how many days a bucket keeps deleted and replaced objects.
+      summary: How many days a bucket keeps deleted and replaced objects.
+      description: Open to non-administrators. Requires s3:GetLifecycleConfiguration.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -286,6 +300,7 @@ paths:
     put:
       operationId: SetKeepDeleted
       summary: Keep deleted and replaced objects for some days. This enables versioning.
+      description: Open to non-administrators. Requires s3:PutLifecycleConfiguration and s3:PutBucketVersioning.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -312,7 +327,8 @@ paths:
           $ref: "#/components/responses/Error"
     delete:
       operationId: DeleteKeepDeleted
-      summary: Stop keeping deleted objects. Objects that are already deleted are kept until their time ends.
+      summary: Stop keeping deleted objects. Objects that are already deleted are kept until they expire.
+      description: Open to non-administrators. Requires s3:PutLifecycleConfiguration and s3:PutBucketVersioning.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -327,11 +343,15 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/find:
     get:
       operationId: ListMatchingObjects
-      summary: Objects whose keys contain a text, in the order of their keys.
+      summary: Search for objects by key. Results are in key order.
       description: >-
-        Needs the permission s3:ListBucket for the prefix, and not the rights of an administrator. Each reply comes after
-        a fraction of a second. If after is not null, the search is not complete. Then the list can be empty although
-        objects follow.
+        Open to non-administrators. Requires s3:ListBucket. Conditions on s3:prefix apply to the prefix parameter, as in
+        ListObjectsV2. Unsigned requests are rejected, even for public buckets.
+
+
+        Only current objects are searched, not deleted objects or older versions. There is no index, so the server reads
+        every key. Each response arrives after about a quarter of a second with the matches so far, possibly none. The
+        search is complete when after is null. All searches in a worker take turns, and together use at most one CPU.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Text"
@@ -353,9 +373,8 @@ paths:
       operationId: ListSortedObjects
       summary: The newest or the biggest objects.
       description: >-
-        Needs the permission s3:ListBucket for the prefix, and not the rights of an administrator. Each reply comes after
-        a fraction of a second, with the first objects of the part that was searched. If after is not null, continue
-        there, and merge the lists.
+        Open to non-administrators. Requires s3:ListBucket, and searches like ListMatchingObjects. Each response
+        contains the top objects among the keys that it covered. Continue until after is null, and merge the lists.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - name: by
@@ -370,7 +389,7 @@ paths:
         - $ref: "#/components/parameters/ObjectLimit"
       responses:
         "200":
-          description: The newest or the biggest objects of the next part of the keys.
+          description: The newest or biggest objects in the next range of keys.
           content:
             application/json:
               schema:
@@ -381,7 +400,10 @@ paths:
     get:
       operationId: ListFolder
       summary: All objects and common prefixes of a folder.
-      description: Needs the permission s3:ListBucket for the prefix, and not the rights of an administrator.
+      description: >-
+        Open to non-administrators. Requires s3:ListBucket. Intended for clients that sort a folder. prefix and
+        delimiter work as in ListObjectsV2, and policy conditions apply as they would to a ListObjectsV2 with these two
+        parameters and no max-keys. Times are in milliseconds since 1970.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -394,7 +416,7 @@ paths:
           schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}
       responses:
         "200":
-          description: The entries, or empty lists if there are more than the limit.
+          description: The entries. If there are more than the limit, complete is false and the lists are empty.
           content:
             application/json:
               schema:
@@ -417,8 +439,8 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/snapshots:
     get:
       operationId: ListSnapshots
-      summary: The snapshots of a bucket, the oldest first.
-      description: Needs the permission bleepstore:ReadSnapshot for the bucket, and not the rights of an administrator.
+      summary: The snapshots of a bucket, oldest first.
+      description: Open to non-administrators. Requires bleepstore:ReadSnapshot on the bucket.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -432,8 +454,11 @@ paths:
           $ref: "#/components/responses/Error"
     post:
       operationId: AddSnapshot
-      summary: Take a snapshot. After 2 seconds the call returns, and the server continues the copy.
-      description: Needs the permission bleepstore:CreateSnapshot for the bucket, and not the rights of an administrator.
+      summary: Take a snapshot.
+      description: >-
+        Open to non-administrators. Requires bleepstore:CreateSnapshot on the bucket. The call copies for up to 2
+        seconds, and the server then continues in the background. Poll GetSnapshot until state is ready. A 404 while
+        polling means that the copy was removed, or was abandoned because the disk is full.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -447,7 +472,7 @@ paths:
                 name:
                   type: [string, "null"]
                   pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$"
-                  description: It must not consist of 19 digits. Without it, the version is the name.
+                  description: Must not consist of 19 digits. Defaults to the snapshot's version.
       responses:
         "200":
           description: The snapshot, which may be unfinished.
@@ -461,7 +486,7 @@ paths:
     get:
       operationId: GetSnapshot
       summary: One snapshot with the progress of its copy.
-      description: Needs the permission bleepstore:ReadSnapshot for the bucket, and not the rights of an administrator.
+      description: Open to non-administrators. Requires bleepstore:ReadSnapshot on the bucket.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Snapshot"
@@ -476,8 +501,8 @@ paths:
           $ref: "#/components/responses/Error"
     delete:
       operationId: RemoveSnapshot
-      summary: Delete a snapshot, also an unfinished one.
-      description: Needs the permission bleepstore:DeleteSnapshot for the bucket, and not the rights of an administrator.
+      summary: Delete a snapshot, even an unfinished one.
+      description: Open to non-administrators. Requires bleepstore:DeleteSnapshot on the bucket.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Snapshot"
@@ -493,8 +518,11 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/forks:
     post:
       operationId: AddFork
-      summary: Copy a bucket or a snapshot to a new bucket. After 2 seconds the server continues the copy.
-      description: Needs s3:CreateBucket and the rights to list and read all objects, and for a snapshot bleepstore:ReadSnapshot.
+      summary: Copy a bucket or a snapshot to a new bucket.
+      description: >-
+        Open to non-administrators. Requires s3:CreateBucket and permission to list and read all objects, plus
+        bleepstore:ReadSnapshot to copy a snapshot (see docs/use/snapshots.md). The copy proceeds as in AddSnapshot.
+        Poll GetFork until state is ready.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -521,7 +549,7 @@ paths:
     get:
       operationId: GetFork
       summary: A fork of the bucket with the progress of its copy.
-      description: Needs the permission s3:ListBucket for the bucket, and not the rights of an administrator.
+      description: Open to non-administrators. Requires s3:ListBucket on the bucket.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Fork"
@@ -537,8 +565,8 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/at:
     get:
       operationId: ListObjectsAt
-      summary: The objects and common prefixes that a bucket with versioning had at a time.
-      description: Every user with the permission s3:ListBucketVersions may make this call.
+      summary: The objects and common prefixes that a versioned bucket contained at a given time.
+      description: Open to non-administrators. Requires s3:ListBucketVersions.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - name: time
@@ -556,7 +584,7 @@ paths:
         - $ref: "#/components/parameters/Limit"
       responses:
         "200":
-          description: A page. It can be empty although others follow.
+          description: A page. It can be empty even though more pages follow.
           content:
             application/json:
               schema:
@@ -566,10 +594,11 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/undo:
     post:
       operationId: UndoChanges
-      summary: Make the objects of a bucket what they were at a time, by new versions and delete markers.
+      summary: Return a bucket's objects to an earlier time, by adding versions and delete markers.
       description: >-
-        Every user with the permission s3:ListBucketVersions may make this call. Objects that the caller may
-        not change through S3 stay as they are. The reply comes when all objects are changed.
+        Open to non-administrators. Requires s3:ListBucketVersions, and for each object the permissions of CopyObject or
+        DeleteObject. Objects that the caller may not change are skipped. The call returns when all objects have been
+        processed.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -586,7 +615,7 @@ paths:
                 dry_run: {type: boolean, description: Only count.}
       responses:
         "200":
-          description: The numbers of objects.
+          description: Object counts.
           content:
             application/json:
               schema:
@@ -596,11 +625,11 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/snapshots/{snapshot}/restore:
     post:
       operationId: RestoreSnapshot
-      summary: Make the objects of a bucket what they are in one of its snapshots.
+      summary: Restore a bucket's objects from one of its snapshots.
       description: >-
-        Every user with the permissions s3:ListBucket and bleepstore:ReadSnapshot may make this call. Objects
-        that the caller may not change through S3 stay as they are. Unless versioning is enabled, the call first
-        takes a snapshot, which needs bleepstore:CreateSnapshot. The reply comes when all objects are changed.
+        Open to non-administrators. Requires s3:ListBucket and bleepstore:ReadSnapshot. Objects that the caller may not
+        change through S3 are skipped. Unless versioning is enabled, the call first takes a snapshot, which requires
+        bleepstore:CreateSnapshot. The call returns when all objects have been processed.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Snapshot"
@@ -617,7 +646,7 @@ paths:
                 dry_run: {type: boolean, description: Only count.}
       responses:
         "200":
-          description: The numbers of objects.
+          description: Object counts.
           content:
             application/json:
               schema:
@@ -628,13 +657,15 @@ paths:
     get:
       operationId: ListBucketRights
       summary: The changes that the caller may make in a bucket.
-      description: Needs the permission s3:ListBucket, or s3:PutObject for the prefix, and not the rights of an administrator.
+      description: >-
+        Open to non-administrators. Requires s3:ListBucket, or s3:PutObject on the prefix. Object actions are checked
+        for the folder given in prefix.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
       responses:
         "200":
-          description: Actions of policies. A condition of a policy can still refuse a request.
+          description: Policy actions. A policy condition can still deny a request.
           content:
             application/json:
               schema:
@@ -650,7 +681,9 @@ paths:
                     type: array
                     items: {type: string}
                   versioning:
-                    description: Only with s3:DeleteObject among the actions. null if it was never enabled.
+                    description: >-
+                      Present only if actions includes s3:DeleteObject, whose response reveals the state anyway. null if
+                      versioning was never enabled.
                     enum: [Enabled, Suspended, null]
                   snapshots:
                     description: The snapshots that prevent a deletion of the bucket, if it has some. Only with s3:DeleteBucket among the actions.
@@ -662,8 +695,18 @@ paths:
       operationId: CheckMoveQuota
       summary: What a move or a copy of objects into the bucket adds to its quotas. Nothing is changed.
       description: >-
-        Needs the permission s3:ListBucket, or s3:PutObject for the prefix. Objects that the caller may not move
-        do not count.
+        Open to non-administrators. Requires s3:ListBucket, or s3:PutObject on the prefix. The bucket in the path is the
+        destination. The console and bleepstore mv call this, CheckMoveRights and CheckMoveFiles before they move many
+        objects. No space is reserved.
+
+
+        Call it with no keys to learn whether a quota could reject the move (limited). quotas lists the unused part of
+        each quota, and the objects and bytes that these keys would add. Sum them over all calls and subtract the
+        largest marker, because the last delete marker needs no space.
+
+
+        Objects that the caller may not read, write or delete are not counted. If none is counted, quotas is empty.
+        Otherwise it reveals only what the caller could read in a QuotaExceeded error.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -679,7 +722,7 @@ paths:
                 source: {type: string, description: The bucket that has the objects.}
                 keys: {$ref: "#/components/schemas/OldAndNewNames"}
                 copy: {type: boolean, description: The objects also stay in the source.}
-                existing: {enum: [skip, keep, replace], description: The treatment of new keys that are taken.}
+                existing: {enum: [skip, keep, replace], description: What to do if a new key already exists.}
       responses:
         "200":
           description: The growth by these objects alone.
@@ -705,7 +748,9 @@ paths:
                         objects: {type: integer}
                         bytes: {type: integer}
                         marker:
-                          description: Bytes of one of the delete markers in bytes. The last one of a move needs no room.
+                          description: >-
+                            The size of one of the delete markers included in bytes. The last marker of a move needs no
+                            space.
                           type: integer
                         temporary:
                           description: Bytes of the largest object that counts twice until its source is deleted.
@@ -721,8 +766,14 @@ paths:
       operationId: CheckMoveRights
       summary: Who loses or gains access if folders of the bucket move. Nothing is changed.
       description: >-
-        Needs the permission s3:ListBucket for the prefix, with which all old names begin. Folders in which the
-        caller may not delete do not count.
+        Open to non-administrators. Requires s3:ListBucket on the prefix, which all old names must start with. The
+        bucket in the path is the source.
+
+
+        The check covers permissions boundaries and the policies of users, groups, access keys and both buckets. It
+        ignores ACLs, sessions and plugin authorizers. Conditions are assumed to favor access, except those on s3:prefix
+        and the principal. It skips folders in which the caller may not delete, and destinations in other buckets that
+        the caller can neither list nor write to.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -739,7 +790,9 @@ paths:
                 folders: {$ref: "#/components/schemas/OldAndNewNames"}
       responses:
         "200":
-          description: Those who lose a right, and those who gain one that a policy denies at the old place.
+          description: >-
+            losing covers those who may list, read, write or delete at the old location but not at the new one. gaining
+            covers those who are denied at the old location and allowed at the new one.
           content:
             application/json:
               schema:
@@ -754,10 +807,10 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/remove-empty-folders:
     post:
       operationId: RemoveEmptyFolders
-      summary: After the move of a prefix in a served folder, move its empty folders. Other stores do nothing.
+      summary: Move the empty folders left after moving a prefix in a served folder. Other stores do nothing.
       description: >-
-        Needs the permission s3:ListBucket for the prefix. Each folder needs s3:DeleteObject for its old name, and
-        s3:PutObject for its new one. The prefix is the old one, and ends with a slash.
+        Open to non-administrators. Requires s3:ListBucket on the prefix, and for each folder s3:DeleteObject on its old
+        name and s3:PutObject on its new one. prefix is the old prefix, and ends with a slash.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -774,7 +827,9 @@ paths:
                 to: {type: string, description: The new prefix. It is empty or ends with a slash.}
       responses:
         "200":
-          description: The first names that stay, relative to the old prefix.
+          description: >-
+            The first 20 remaining names, relative to the old prefix, some with a cause in parentheses. Excluded names
+            are only counted, in a first entry such as " (2 excluded names)".
           content:
             application/json:
               schema:
@@ -791,7 +846,10 @@ paths:
     post:
       operationId: CheckMoveFiles
       summary: What a move does to the files of a served folder. Nothing is changed.
-      description: Needs a signature, and no permission. Files that the caller may not move do not count.
+      description: >-
+        Open to non-administrators. Requires only a valid signature. With no keys, it reports only serves_folder and
+        renames. expirations matches what x-amz-expiration would show after the move. It omits files that the caller may
+        not move, and files with the same rule and future expiry time in both locations.
       requestBody:
         required: true
         content:
@@ -832,7 +890,7 @@ paths:
     get:
       operationId: ListIamRights
       summary: The changes of users, keys, groups and policies that the caller may make.
-      description: Needs a signature, and no permission.
+      description: Open to non-administrators. Requires only a valid signature.
       parameters:
         - name: resource
           in: query
@@ -840,7 +898,7 @@ paths:
           schema: {type: string, maxLength: 2048}
       responses:
         "200":
-          description: Actions of policies. A condition of a policy can still refuse a request.
+          description: Policy actions. A policy condition can still deny a request.
           content:
             application/json:
               schema:
@@ -856,12 +914,12 @@ paths:
   /_bleepstore/v1/own-folders:
     get:
       operationId: ListOwnFolders
-      summary: The buckets and folders that the policies of the caller name, and in which it has rights.
-      description: Needs a signature, and no permission.
+      summary: The buckets and folders that the caller's policies mention and grant access to.
+      description: Open to non-administrators. Requires only a valid signature. See specs/own-folders.md.
       parameters:
         - name: bucket
           in: query
-          description: Only the folders in this bucket, also those of patterns that match its name.
+          description: Only the folders in this bucket, including those of patterns that match its name.
           schema: {type: string}
         - name: prefix
           in: query
@@ -903,7 +961,7 @@ paths:
         - $ref: "#/components/parameters/After"
       responses:
         "200":
-          description: A page. It can be empty although others follow.
+          description: A page. It can be empty even though more pages follow.
           content:
             application/json:
               schema:
@@ -913,7 +971,7 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/inventories/{id}:
     post:
       operationId: RunInventory
-      summary: Write an inventory report now. The reply comes when it is complete.
+      summary: Write an inventory report now. The call returns when it is complete.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - name: id
@@ -934,7 +992,7 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/analytics:
     post:
       operationId: RunAnalytics
-      summary: Write the storage class analyses of a bucket now. The reply comes when they are complete.
+      summary: Write the storage class analyses of a bucket now. The call returns when they are complete.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -953,7 +1011,7 @@ paths:
       parameters:
         - name: cached
           in: query
-          description: Return the result of the last checks at once, instead of running them.
+          description: Return the result of the last checks immediately, instead of running them.
           schema:
             type: string
             enum: ["true", "false", "1", "0"]
@@ -970,6 +1028,7 @@ paths:
     post:
       operationId: AcknowledgeLosses
       summary: Remove past losses from the problems of all nodes.
+      description: In a cluster, this affects all nodes that respond.
       requestBody:
         required: true
         content:
@@ -997,9 +1056,12 @@ paths:
     get:
       operationId: ListTasks
       summary: Background tasks, with their last reports and their progress.
+      description: >-
+        Includes the progress of the scrub. The task named copies finishes snapshots and forks, and deletes the rows of
+        removed ones.
       responses:
         "200":
-          description: The tasks of the server. In a cluster, of the node that gets the request.
+          description: The tasks of this server or node.
           content:
             application/json:
               schema:
@@ -1009,15 +1071,19 @@ paths:
   /_bleepstore/v1/history:
     get:
       operationId: GetRequestHistory
-      summary: S3 requests, errors and bytes of the last hour or day. In a cluster, of the node that gets the request.
+      summary: S3 requests, errors and bytes on this server or node in the last hour or day.
+      description: >-
+        Covers all workers. A request and its bytes are counted in the minute in which it ends. The history is kept in
+        memory. It survives a worker restart, but not a server restart. Returns 501 NotImplemented if metrics are
+        disabled.
       parameters:
         - name: span
           in: query
-          description: An hour has steps of 1 minute, a day of 15 minutes.
+          description: An hour has 60 steps of 1 minute, and a day has 96 steps of 15 minutes.
           schema: {type: string, enum: [hour, day], default: hour}
       responses:
         "200":
-          description: The steps, the oldest first. The last one has not ended.
+          description: The steps, oldest first. The last one has not ended.
           content:
             application/json:
               schema:
@@ -1027,11 +1093,12 @@ paths:
   /_bleepstore/v1/encryption:
     get:
       operationId: GetEncryption
-      summary: The root key, the key provider and the numbers of data keys.
+      summary: The source of the root key, the key provider, and data key counts.
+      description: Never returns key material. A gateway returns 501 NotImplemented.
       parameters:
         - name: check
           in: query
-          description: "1: try the root key and the key provider."
+          description: "1: test the root key and the key provider, for at most 5 seconds."
           schema: {type: integer, minimum: 0, maximum: 1, default: 0}
       responses:
         "200":
@@ -1046,18 +1113,21 @@ paths:
     get:
       operationId: CountOutdatedVersions
       summary: Count the versions that bleepstore rekey would rewrite, in the next part of the store.
+      description: >-
+        Each response covers about a quarter of a second of work. Continue until after is null, and add up the counts.
+        Note that after reveals an object key.
       parameters:
         - name: bucket
           in: query
-          description: That member of after in the previous response.
+          description: The field of the same name in after, from the previous response.
           schema: {type: string}
         - name: key
           in: query
-          description: That member of after in the previous response.
+          description: The field of the same name in after, from the previous response.
           schema: {type: string}
         - name: seq
           in: query
-          description: That member of after in the previous response.
+          description: The field of the same name in after, from the previous response.
           schema: {type: integer, minimum: 0}
       responses:
         "200":
@@ -1072,6 +1142,7 @@ paths:
     post:
       operationId: TestAlerts
       summary: Send a test message to alerts.url, and call alerts.heartbeat_url.
+      description: In a cluster, the node that receives the request sends both.
       responses:
         "200":
           description: The result for each URL that is set.
@@ -1085,6 +1156,9 @@ paths:
     get:
       operationId: ListBackups
       summary: The newest 500 backups at backup.to.
+      description: >-
+        The list is cached for a minute, or until this node makes a new backup. GetStatus reports the next run, the last
+        check and the alerts. See the BackupJob schema for how to follow the job.
       parameters:
         - name: wait
           in: query
@@ -1098,7 +1172,10 @@ paths:
   /_bleepstore/v1/backups/run:
     post:
       operationId: StartBackup
-      summary: Start a backup to backup.to, unless the last requested one still runs.
+      summary: Start a backup to backup.to, unless the last requested one is still running.
+      description: >-
+        If this node is already running a backup, the new one waits for it. Temporary credentials may make this call,
+        because it starts only what the schedule would. See the BackupJob schema for how to follow the job.
       responses:
         "200":
           $ref: "#/components/responses/BackupRun"
@@ -1115,7 +1192,8 @@ paths:
   /_bleepstore/v1/backups/files:
     get:
       operationId: GetBackupFiles
-      summary: The progress and result of the last search and copy. It needs the first account's own key.
+      summary: The progress and result of the last search and copy.
+      description: Requires the root credentials.
       responses:
         "200":
           $ref: "#/components/responses/BackupFiles"
@@ -1123,7 +1201,8 @@ paths:
           $ref: "#/components/responses/Error"
     delete:
       operationId: CancelBackupFiles
-      summary: Stop the search or copy that runs. It needs the first account's own key.
+      summary: Stop the running search or copy.
+      description: Requires the root credentials. A canceled copy keeps the objects that it has finished.
       responses:
         "200":
           $ref: "#/components/responses/BackupFiles"
@@ -1132,7 +1211,10 @@ paths:
   /_bleepstore/v1/backups/files/search:
     post:
       operationId: SearchBackups
-      summary: Start to search the backups for keys with a prefix. It needs the first account's own key.
+      summary: Start searching the backups for keys with a prefix.
+      description: >-
+        Runs bleepstore backups find. Requires the root credentials. Only one search or copy runs at a time; a second
+        one returns 409 Conflict. See the BackupJob schema for how to follow the job.
       requestBody:
         required: true
         content:
@@ -1152,7 +1234,10 @@ paths:
   /_bleepstore/v1/backups/files/copy:
     post:
       operationId: CopyFromBackup
-      summary: Start to copy an object or a folder from a backup into the store. It needs the first account's own key.
+      summary: Start copying an object or a folder from a backup into the store.
+      description: >-
+        Runs bleepstore backups get. Requires the root credentials. Only one search or copy runs at a time; a second one
+        returns 409 Conflict. See the BackupJob schema for how to follow the job.
       requestBody:
         required: true
         content:
@@ -1175,7 +1260,7 @@ paths:
   /_bleepstore/v1/events/targets:
     get:
       operationId: ListEventTargets
-      summary: Notification targets, with the events that wait for them and their last answers.
+      summary: Notification targets, with their pending events and last responses.
       responses:
         "200":
           description: All configured targets. In a cluster, only the node that delivers knows their answers.
@@ -1209,6 +1294,7 @@ paths:
     get:
       operationId: ListReplicationRules
       summary: The replication rules of all buckets, with their lag and their last errors.
+      description: All nodes of a cluster return the same result.
       parameters:
         - name: after
           in: query
@@ -1228,6 +1314,10 @@ paths:
     get:
       operationId: GetReplicationStatus
       summary: The replication rules of a bucket, with their lag and their last errors.
+      description: >-
+        Open to non-administrators. Requires s3:GetReplicationConfiguration. A caller who may not call
+        ListReplicationRules sees only the code of an error, because the message can contain the target's URL. Seeing
+        the object key of an error requires s3:ListBucket.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -1243,12 +1333,12 @@ paths:
     get:
       operationId: ListWebsiteHosts
       summary: The host names of the website of a bucket.
-      description: Needs the permission s3:GetBucketWebsite, and not the rights of an administrator.
+      description: Open to non-administrators. Requires s3:GetBucketWebsite.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
         "200":
-          description: Also for a bucket without a website configuration.
+          description: Returned even if the bucket has no website configuration.
           content:
             application/json:
               schema:
@@ -1268,7 +1358,8 @@ paths:
     get:
       operationId: ListReplicationTargets
       summary: The configured targets that the rules of a bucket may use.
-      description: Needs the permission s3:PutReplicationConfiguration, and not the rights of an administrator.
+      description: >-
+        Open to non-administrators. Requires s3:PutReplicationConfiguration. Returns names from replication.targets.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       responses:
@@ -1290,7 +1381,19 @@ paths:
     get:
       operationId: CheckReplication
       summary: Compare the next versions of a bucket with their copies.
-      description: Needs the permissions s3:GetReplicationConfiguration and s3:ListBucketVersions.
+      description: >-
+        Open to non-administrators. Requires s3:GetReplicationConfiguration, and s3:ListBucketVersions on the prefix. If
+        the target is a bucket on this server, s3:ListBucketVersions is required there as well. Error messages are
+        shortened as in GetReplicationStatus.
+
+
+        This call implements bleepstore replication check. Targets are checked in name order. Each response covers one
+        target, and its counts apply only to that page. A call returns after about 2 seconds or 1,000 findings. With
+        deep=1, it first finishes up to 8 objects, however large they are.
+
+
+        after holds the entire state, so any worker or node can serve the next call. Repeat the other parameters with
+        it. If a target cannot be used, error gives the reason and after points to the next target.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -1301,7 +1404,7 @@ paths:
         - $ref: "#/components/parameters/CheckTargetOnly"
       responses:
         "200":
-          description: A page for one target. It can be empty although others follow.
+          description: A page for one target. It can be empty even though more pages follow.
           content:
             application/json:
               schema:
@@ -1312,7 +1415,9 @@ paths:
     post:
       operationId: RepairReplication
       summary: Compare the next versions with their copies, and queue the differences again.
-      description: Needs the permissions s3:PutReplicationConfiguration and s3:ListBucketVersions.
+      description: >-
+        Open to non-administrators. Works like CheckReplication, but requires s3:PutReplicationConfiguration instead of
+        s3:GetReplicationConfiguration.
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Prefix"
@@ -1323,7 +1428,7 @@ paths:
         - $ref: "#/components/parameters/CheckTargetOnly"
       responses:
         "200":
-          description: A page for one target. It can be empty although others follow.
+          description: A page for one target. It can be empty even though more pages follow.
           content:
             application/json:
               schema:
@@ -1346,6 +1451,7 @@ paths:
     put:
       operationId: SetLogLevel
       summary: Set the log level of all processes until the next restart.
+      description: The access log has a separate setting.
       requestBody:
         required: true
         content:
@@ -1364,7 +1470,8 @@ paths:
   /_bleepstore/v1/clock/confirm:
     post:
       operationId: ConfirmClock
-      summary: Record the present time of the server, so that expiry continues after a jump of the clock.
+      summary: Record the server's current time, so that expiry resumes after a clock jump.
+      description: See specs/undo-and-expiry.md.
       responses:
         "200":
           description: The time, and whether expiry was paused.
@@ -1385,6 +1492,17 @@ paths:
     get:
       operationId: ListRequests
       summary: Requests to S3 that ended since the previous reply, or that end from now on.
+      description: >-
+        To follow requests, first call with an empty after to fetch the recent ones, or without after to fetch only the
+        current position. Then keep calling with the after value of the last response, and set wait to avoid busy
+        polling. The response covers all workers, but only one node of a cluster. Its fields are those of the access
+        log; specs/trace.md describes cause and details. For temporary credentials, user is the user or account that
+        requested the session.
+
+
+        Each worker keeps 160 KiB of requests, plus 80 KiB of those with status 403 or 5xx. All requests are recorded
+        while a client is polling, and for 15 seconds afterward. At other times, each worker records at most 20 requests
+        per second for each status, so that there are recent requests to show.
       parameters:
         - $ref: "#/components/parameters/Since"
         - $ref: "#/components/parameters/Wait"
@@ -1403,7 +1521,7 @@ paths:
           schema: {type: string}
       responses:
         "200":
-          description: Requests in order of time, as soon as there is one or the time to wait is over.
+          description: Requests in chronological order. Returned as soon as there is one, or when the wait times out.
           content:
             application/json:
               schema:
@@ -1413,7 +1531,7 @@ paths:
   /_bleepstore/v1/rehearsal/faults:
     post:
       operationId: CreateFault
-      summary: Make matching requests to a server for tests fail or wait, from now on.
+      summary: Make matching requests to a test server fail or wait, from now on.
       requestBody:
         required: true
         content:
@@ -1436,7 +1554,7 @@ paths:
       summary: The faults and holds that are in effect.
       responses:
         "200":
-          description: The faults, the oldest first.
+          description: The faults, oldest first.
           content:
             application/json:
               schema:
@@ -1461,7 +1579,7 @@ paths:
           schema: {type: number, minimum: 0, maximum: 60, default: 0}
       responses:
         "200":
-          description: The fault, also if the time is over. Check its member waiting.
+          description: The fault, even if the wait timed out. Check its waiting field.
           content:
             application/json:
               schema:
@@ -1489,7 +1607,7 @@ paths:
   /_bleepstore/v1/rehearsal/faults/{id}/release:
     post:
       operationId: ReleaseFault
-      summary: Let the requests continue that are held or stalled now. The fault stays in effect.
+      summary: Release the requests that are currently held or stalled. The fault stays in effect.
       parameters:
         - $ref: "#/components/parameters/Fault"
       responses:
@@ -1506,7 +1624,7 @@ paths:
   /_bleepstore/v1/rehearsal/reset:
     post:
       operationId: ResetRehearsal
-      summary: Remove all faults and holds, and empty the log of requests. Buckets do not change.
+      summary: Remove all faults and holds, and empty the request log. Buckets do not change.
       responses:
         "200":
           description: The removed faults with their last counts.
@@ -1542,7 +1660,7 @@ paths:
   /_bleepstore/v1/rehearsal/requests:
     get:
       operationId: ListRecordedRequests
-      summary: The requests to a server for tests, in order of arrival. They must match all filters.
+      summary: The requests to a test server, in order of arrival. They must match all filters.
       parameters:
         - name: after
           in: query
@@ -1567,7 +1685,7 @@ paths:
           schema: {type: integer, minimum: 100, maximum: 599}
         - name: limit
           in: query
-          description: Maximum number of requests. With 0, the reply only has the present position.
+          description: Maximum number of requests. With 0, the reply only has the current position.
           schema: {type: integer, minimum: 0, maximum: 10000, default: 10000}
       responses:
         "200":
@@ -1583,7 +1701,7 @@ paths:
   /_bleepstore/v1/buckets/{bucket}/age:
     post:
       operationId: AgeBucket
-      summary: Move the stored times of a bucket in a store for tests back, and run the work that became due.
+      summary: Move a bucket's stored times back on a test server, and run the work that becomes due.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -1677,14 +1795,27 @@ components:
     Text:
       name: text
       in: query
-      description: A part of the key, in upper or lower case. If it is missing or empty, all keys match.
+      description: >-
+        A substring of the key, up to 1,024 bytes. Case is ignored, and composed and decomposed characters are equal.
+        There are no wildcards. If it is missing or empty, all keys match. If words is also given, a key must match
+        both.
       schema: {type: string}
     Words:
       name: words
       in: query
       description: >-
-        Up to 32 words that the key must all have, in any order. Case and accents are ignored. A word with * is a pattern
-        for the end of the key, such as *.pdf.
+        Up to 32 words, separated by whitespace and up to 1,024 bytes in total. The key must contain all of them, in any
+        order. Servers older than 0.4 return 400 InvalidArgument.
+
+
+        Words and keys are compared in lowercase, in Unicode form NFKD and without accents, so cafe matches "2026/Café
+        menu.pdf". The letters ß, æ, œ, þ, đ, ð, ħ, ı, ł, ø and ŧ match ss, ae, oe, th, d, d, h, i, l, o and t.
+        Non-ASCII keys take longer to search.
+
+
+        A word that contains `*` is a pattern, such as `*.pdf`, `img_*.jpg` or `2026/*`. This is the only wildcard, and
+        it matches any characters, including slashes. A pattern must match from the start of the key, or from after a
+        slash or a space, to the end of the key.
       schema: {type: string}
     Prefix:
       name: prefix
@@ -1749,12 +1880,14 @@ components:
     Errors:
       name: errors
       in: query
-      description: "1: only failed and aborted requests."
+      description: >-
+        1: only failed and aborted requests. This includes a DeleteObjects with a rejected key, but not 404 responses to
+        the console.
       schema: {type: integer, minimum: 0, maximum: 1, default: 0}
     Console:
       name: console
       in: query
-      description: "0: without requests of the console."
+      description: "0: omit the console's requests."
       schema: {type: integer, minimum: 0, maximum: 1, default: 1}
     RequestLimit:
       name: limit
@@ -1811,8 +1944,8 @@ components:
       type: http
       scheme: AWS4-HMAC-SHA256
       description: >-
-        Signature Version 4 for the service s3. The signer is the first account of the configuration, or one of its
-        users whose policies allow the action bleepstore:NAME. NAME is the operationId.
+        Signature Version 4 for the service s3. Unless a call says otherwise, the signer must be the root account, or a
+        user whose policies allow the action bleepstore:NAME, where NAME is the operationId.
     metricsToken:
       type: http
       scheme: bearer
@@ -1960,7 +2093,7 @@ components:
           type: [string, "null"]
         since:
           $ref: "#/components/schemas/Time"
-          description: The start of the server. Earlier steps have zeros.
+          description: When the server started. Earlier steps contain zeros.
         step_seconds:
           type: integer
         steps:
@@ -1973,7 +2106,7 @@ components:
               time:
                 $ref: "#/components/schemas/Time"
               requests: {type: integer, description: Including those with errors.}
-              client_errors: {type: integer, description: Replies with a status from 400 to 499.}
+              client_errors: {type: integer, description: Responses with a 4xx status except 404 to the console.}
               server_errors: {type: integer, description: Replies with a status from 500 to 599.}
               received_bytes: {type: integer}
               sent_bytes: {type: integer}
@@ -2015,7 +2148,7 @@ components:
             fault:
               type: [string, "null"]
               description: The reason if the root key or the key provider cannot be used.
-            under_earlier_root_key: {type: integer, description: Data keys that bleepstore key rotate would move to the present root key.}
+            under_earlier_root_key: {type: integer, description: Data keys that bleepstore key rotate would move to the current root key.}
             under_missing_root_key: {type: integer, description: Data keys whose root key is not in the file or setting.}
     OutdatedVersions:
       type: object
@@ -2074,7 +2207,7 @@ components:
         created: {$ref: "#/components/schemas/Time"}
         public:
           type: boolean
-          description: Whether the policy or the ACL of the bucket gives rights to everyone.
+          description: Whether the bucket's policy or ACL grants access to everyone.
         objects: {type: integer, minimum: 0}
         bytes: {type: integer, minimum: 0}
         parts: {type: integer, minimum: 0}
@@ -2242,7 +2375,7 @@ components:
           additionalProperties: {type: integer}
         exclusions:
           type: object
-          description: The excluded versions by their reason. Reasons without a version are left out.
+          description: Counts of excluded versions by reason (see specs/replication.md). Counts of 0 are omitted.
           additionalProperties: {type: integer}
         error: {type: [string, "null"], description: Why the check of this target has ended early.}
         after: {type: [string, "null"]}
@@ -2310,7 +2443,7 @@ components:
         before:
           type: string
           description: >-
-            The time before the first change, also of an unfinished call that this one continues. Use it to
+            The time before the first change, including those of an unfinished call that this one resumes. Use it to
             undo both.
         between_runs:
           type: [string, "null"]
@@ -2536,7 +2669,15 @@ components:
         ended: {type: boolean, description: Backups to this place have ended on purpose.}
     BackupJob:
       type: [object, "null"]
-      description: A command that the server runs for an admin call. null if there was none since its start.
+      description: >-
+        A backup command that the server runs in a child process, or null if none has run since startup. The backup
+        calls belong to the local plugin, and use only the target in backup.to. Poll the corresponding GET until state
+        is done, failed or cancelled.
+
+
+        Jobs are kept in memory, shared by a node's workers, and end when the server stops. In a cluster, poll the node
+        that started the job. The child process decrypts the database into a private folder in TMPDIR. That folder is
+        removed when the child or the server exits, unless both are killed at the same time.
       required: [id, state, request, began, finished, progress, failure, result]
       additionalProperties: false
       properties:
@@ -2552,7 +2693,7 @@ components:
             step: {type: string, description: "search counts backups; copy and send count bytes."}
             done: {type: integer}
             total: {type: [integer, "null"]}
-        failure: {type: [string, "null"], description: Why it has failed.}
+        failure: {type: [string, "null"], description: Why it failed.}
         result:
           type: [object, "null"]
           description: Set if it is done. The members depend on the call.
@@ -2625,7 +2766,7 @@ components:
           additionalProperties: false
           properties:
             destinations: {type: array, items: {type: string, enum: [url, heartbeat_url]}, description: The URLs of the section alerts that a node has.}
-            last_sent: {type: [string, "null"], description: The time of the last alert or test. null if no node has sent one since its start.}
+            last_sent: {type: [string, "null"], description: The time of the last alert or test. null if no node has sent one since startup.}
             last_failure: {type: [string, "null"], description: Why that message did not arrive.}
         not_served:
           type: object
@@ -2636,7 +2777,7 @@ components:
             count: {type: integer}
             examples: {type: array, items: {type: string}, description: "The first 20, each with its cause."}
             remedy: {type: string, description: "Only if the folder as one bucket would serve more: what to do first, and what is lost."}
-            command: {type: string, description: The command line for that remedy.}
+            command: {type: string, description: The command line for that fix.}
             list_command: {type: string, description: The command line that lists all these names.}
         protected:
           type: boolean
@@ -2749,7 +2890,7 @@ components:
               arn: {type: string, description: The ARN by which notification configurations name the target.}
               waiting_events: {type: integer, minimum: 0}
               lag_seconds: {type: number, minimum: 0, description: Age of the oldest event that waits.}
-              delivered: {type: integer, minimum: 0, description: Messages that the target accepted since the start.}
+              delivered: {type: integer, minimum: 0, description: Messages that the target accepted since startup.}
               refused: {type: integer, minimum: 0, description: Messages that were skipped after 10 refusals.}
               dropped: {type: integer, minimum: 0, description: Events that had waited too long.}
               answer: {type: [string, "null"], description: The last answer. accepted means success.}
@@ -2823,7 +2964,8 @@ components:
             or a problem with the signature. Otherwise empty.
         cause:
           type: string
-          description: The mistake behind a refusal, and its remedy, for people. Empty if none is known.
+          description: >-
+            A human-readable explanation of why the request was rejected and how to fix it. Empty if unknown.
         details:
           description: Only with details=1. It is null if none were recorded, or if they are no longer stored.
           oneOf: [{$ref: "#/components/schemas/RequestDetails"}, {type: "null"}]
@@ -2992,7 +3134,7 @@ components:
           description: Requests that are held or stalled now.
         position:
           type: integer
-          description: The position of the log of requests when the fault was created.
+          description: The position of the request log when the fault was created.
     Leniency:
       type: object
       required: [lenient]
@@ -3085,7 +3227,7 @@ components:
           description: Id of the first fault that affected the request.
         cause:
           type: [string, "null"]
-          description: The mistake behind a refusal, and its remedy, for people.
+          description: A human-readable explanation of why the request was rejected and how to fix it.
         details:
           description: Only the last few thousand requests have them. They need the action bleepstore:TraceRequests.
           oneOf: [{$ref: "#/components/schemas/RequestDetails"}, {type: "null"}]

@@ -1,6 +1,5 @@
 """Routes for health and schemas, called through ASGI."""
 
-import re
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -86,10 +85,17 @@ def test_schema_and_routes_name_the_same_paths():
     assert {row.name for row in admin_calls()} <= names
 
 
-def test_page_of_the_admin_api_has_all_calls():
-    page = (SCHEMA.parents[1] / "specs" / "admin-api.md").read_text()
-    table = page.partition("## Calls")[2]
-    assert {row.name for row in admin_calls()} <= set(re.findall(r"\b[A-Z][A-Za-z]+\b", table))
+def test_schema_describes_each_call_and_who_may_make_it():
+    paths = yaml.safe_load(SCHEMA.read_text())["paths"]
+    for call in admin_calls():
+        operation = paths[PREFIX + call.path][call.method.lower()]
+        assert operation["operationId"] == call.name
+        assert operation["summary"], call.name
+        description = operation.get("description", "")
+        is_open = call.for_everybody or call.permission is not None
+        assert description.startswith("Open to non-administrators.") == is_open, call.name
+        if call.permission is not None:
+            assert call.permission.action in description, call.name
 
 
 @pytest.mark.full

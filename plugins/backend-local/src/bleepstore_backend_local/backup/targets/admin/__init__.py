@@ -1,4 +1,4 @@
-"""The admin calls for backups. See "Backups" in ``specs/admin-api.md``.
+"""The admin calls for backups. See ``BackupJob`` in ``schemas/admin-api.openapi.yaml``.
 
 Any worker answers a call (``admin_calls``), and asks for a *job* in shared memory (``shared_jobs``). A task
 of the node (``job_runner``) starts the command of that job in a child process (``job_command``).
