@@ -77,7 +77,7 @@ def bleepstore_key_providers() -> Iterable[KeyProviderSpec]:
 
 @hookspec
 def bleepstore_sections() -> Iterable[SectionSpec]:
-    """Return top-level sections of the configuration for the settings of this plugin."""
+    """Return top-level configuration sections for this plugin's settings."""
     return ()
 
 
@@ -89,7 +89,7 @@ def bleepstore_commands() -> Iterable[CommandSpec]:
 
 @hookspec
 def bleepstore_authenticators(context: Context) -> Iterable[Authenticator]:
-    """Return authenticators. They are called in order until one recognises the request."""
+    """Return authenticators. They are called in order until one recognizes the request."""
     return ()
 
 
@@ -113,7 +113,7 @@ def bleepstore_operations(context: Context) -> Iterable[Operation]:
 
 @hookspec
 def bleepstore_listings() -> Iterable[ListingSpec]:
-    """Return further elements for the objects in listings, which clients request by a query parameter."""
+    """Return extra elements for the objects in listings, which clients request with a query parameter."""
     return ()
 
 
@@ -143,7 +143,7 @@ def bleepstore_routes(context: Context, services: Services) -> Iterable[BaseRout
 
 @hookspec
 def bleepstore_admin_calls(context: Context) -> Iterable[CallSpec]:
-    """Return calls of the admin API, which the server authenticates and authorizes."""
+    """Return admin API calls, which the server authenticates and authorizes."""
     return ()
 
 
@@ -185,19 +185,19 @@ def bleepstore_consoles() -> Iterable[ConsoleSpec]:
 
 @hookspec
 def bleepstore_event_sinks(context: Context) -> Iterable[EventSink]:
-    """Return event sinks, which receive the events of buckets."""
+    """Return event sinks, which receive bucket events."""
     return ()
 
 
 @hookspec
 def bleepstore_notification_targets() -> Iterable[TargetSpec]:
-    """Return kinds of notification targets, which ``notifications.targets.NAME.type`` selects by name."""
+    """Return notification target types, which ``notifications.targets.NAME.type`` selects by name."""
     return ()
 
 
 @hookspec
 def bleepstore_import_sources() -> Iterable[ImportSpec]:
-    """Return formats of directories that ``bleepstore import`` reads, with versions and settings."""
+    """Return directory formats that ``bleepstore import`` reads, with versions and settings."""
     return ()
 
 
@@ -208,4 +208,4 @@ def bleepstore_start(services: Services) -> None:
 
 @hookspec
 def bleepstore_stop(services: Services) -> None:
-    """Release the resources of ``bleepstore_start``. Called once, also after a failed start."""
+    """Release the resources acquired in ``bleepstore_start``. Called once, even if startup failed."""

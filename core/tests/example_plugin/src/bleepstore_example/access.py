@@ -11,7 +11,7 @@ from bleepstore.secret import Secret
 
 
 class BearerToken(Authenticator):
-    """``Authorization: Bearer TOKEN`` is the first account."""
+    """``Authorization: Bearer TOKEN`` is the root account."""
 
     def __init__(self, token: Secret) -> None:
         self._token = token

@@ -12,7 +12,7 @@ from bleepstore.exchange import Services
 
 
 async def serve_bucket_names(services: Services, sockets: Sequence[socket]) -> None:
-    """Answer every request with the names of the first account's buckets."""
+    """Answer every request with the names of the root account's buckets."""
     assert services.application is not None
     transport = AsgiTransport(services.application)  # or HttpTransport("https://s3.example.com")
     client = Client(transport, services.settings.auth.access_key, services.settings.auth.secret_key)

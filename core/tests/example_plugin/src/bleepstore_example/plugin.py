@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 class ExampleSettings:
     """Section ``example``."""
 
-    token: Secret = setting(lambda: Secret(""), "A request with this token acts as the first account.")
+    token: Secret = setting(lambda: Secret(""), "A request with this token acts as the root account.")
     frozen: tuple[str, ...] = setting((), "Buckets in which nothing may be changed.")
     journal: Path | None = setting(None, "File that gets a line for every change.")
     access_log: Path | None = setting(None, "File that gets a line for every reply.")

@@ -25,7 +25,7 @@ GREETING = Operation(
 
 
 class TildeResolver(AddressResolver):
-    """``/~BUCKET/KEY`` is the bucket and the key too."""
+    """``/~BUCKET/KEY`` also addresses a bucket and key."""
 
     def resolve(self, host: str, raw_path: str) -> Address | None:
         if not raw_path.startswith("/~"):
