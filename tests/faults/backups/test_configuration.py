@@ -59,9 +59,9 @@ def test_server_with_only_variables_serves_without_key_or_backend(store, tmp_pat
         server.stop()
 
 
-def test_rights_in_the_manual_are_enough(store, tmp_path):
+def test_permissions_in_the_manual_are_enough(store, tmp_path):
     page = (ROOT / "docs/operate/backup.md").read_text()
-    on_bucket, *on_files = re.findall(r"`(s3:\w+)`", page.split("**Rights.**")[1].split("\n- ")[0])
+    on_bucket, *on_files = re.findall(r"`(s3:\w+)`", page.split("**Permissions.**")[1].split("\n- ")[0])
     statements = [
         {"Effect": "Allow", "Action": on_bucket, "Resource": "arn:aws:s3:::offsite"},
         {"Effect": "Allow", "Action": on_files, "Resource": "arn:aws:s3:::offsite/store/*"},

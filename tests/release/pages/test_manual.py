@@ -34,13 +34,22 @@ def name(page: Path) -> str:
 
 def with_level(page):
     """CI runs the pages that a new user follows first."""
-    is_first = name(page) in ("README.md", "docs/start/quickstart.md", "docs/operate/backup.md")
+    is_first = name(page) in ("README.md", "docs/start/quickstart.md")
     return pytest.param(page, marks=() if is_first else pytest.mark.full)
 
 
 @pytest.mark.system
 @pytest.mark.parametrize("page", [with_level(page) for page in PAGES], ids=name)
 def test_code_of_the_page_runs(page, tmp_path, aws_cli, quick_command):
+    run_page(page, tmp_path, COMMAND, aws_cli, quick_command=quick_command)
+
+
+@pytest.mark.system
+def test_backup_guide_runs_up_to_plain_folders(tmp_path, aws_cli, quick_command):
+    """CI runs this part. The rest needs restic, so only the full suite runs the whole page."""
+    guide = (ROOT / "docs/operate/backup.md").read_text(encoding="utf-8")
+    page = tmp_path / "backup.md"
+    page.write_text(guide[: guide.index("\n## Back up to a plain folder\n")], encoding="utf-8")
     run_page(page, tmp_path, COMMAND, aws_cli, quick_command=quick_command)
 
 

@@ -1,4 +1,4 @@
-"""What ``restore --trial`` checks and says (``specs/trials.md``)."""
+"""What ``restore --trial`` checks and prints (``specs/backup.md#test-restores``)."""
 
 from __future__ import annotations
 

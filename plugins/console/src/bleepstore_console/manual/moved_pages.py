@@ -48,6 +48,7 @@ MOVED = {
     "docs/moving-in-and-out.md": "docs/operate/import-and-export.md",
     "docs/notifications.md": "docs/use/notifications.md",
     "docs/object-lock.md": "docs/use/object-lock.md",
+    "docs/operate/folder-backups.md": "docs/operate/backup.md#back-up-to-a-plain-folder",
     "docs/operations.md": "docs/reference/operations.md",
     "docs/outgoing-connections.md": "docs/secure/https.md#outgoing-connections",
     "docs/performance.md": "docs/operate/running.md#improve-the-speed",
@@ -71,5 +72,7 @@ MOVED = {
     "docs/users-and-policies.md": "docs/secure/users-and-policies.md",
     "docs/versions.md": "docs/use/versions.md",
     "docs/websites.md": "docs/use/websites.md",
+    "specs/backup-retrieval.md": "specs/backup-targets.md#find-and-get-objects",
     "specs/plugin-reference.md": "specs/plugin-api.md",
+    "specs/trials.md": "specs/backup.md#test-restores",
 }
