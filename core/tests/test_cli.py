@@ -52,7 +52,10 @@ def test_help_works_with_a_broken_configuration(run):
     assert "serve" in out
     code, out, err = run("greet")
     assert (code, out) == (2, "")
-    text = "bleepstore: bleepstore.yaml:1: plugins.disabled: no plugin is named 'no-such-plugin'; there are "
+    text = (
+        "bleepstore: bleepstore.yaml:1: plugins.disabled: no plugin is named 'no-such-plugin'; the plugins "
+        "are "
+    )
     assert err.startswith(text)
     assert err.count("\n") == 1
 
@@ -64,7 +67,7 @@ def test_help_works_with_a_broken_configuration(run):
         (["xyzzy"], "there is no command 'xyzzy'"),
         (
             ["--config", "f.yaml", "serve"],
-            "--config: options follow the command: bleepstore COMMAND --config",
+            "--config: options must follow the command: bleepstore COMMAND --config",
         ),
     ],
 )
@@ -125,7 +128,7 @@ def test_config_accepts_the_file_with_and_without_its_option(run, action):
     assert (code, err) == (0, "")
     assert "9100" in out or out == "a.yaml: ok\n"
     assert run("config", action, "--config", "a.yaml") == (code, out, err)
-    both = "bleepstore: b.yaml and --config a.yaml: give only one file\n"
+    both = "bleepstore: b.yaml and --config a.yaml: specify only one file\n"
     assert run("config", action, "b.yaml", "--config", "a.yaml") == (2, "", both)
 
 
@@ -173,7 +176,9 @@ def test_config_check_reports_default_keys_for_other_machines(run):
     Path("bleepstore.yaml").write_text("server: {host: 0.0.0.0}")
     code, out, err = run("config", "check")
     assert (code, out) == (2, "")
-    assert err.startswith("bleepstore: bleepstore.yaml:1: server.host: 0.0.0.0 accepts other machines")
+    assert err.startswith(
+        "bleepstore: bleepstore.yaml:1: server.host: 0.0.0.0 is reachable from other machines"
+    )
 
 
 def test_config_check_warns_of_unknown_variables(run, monkeypatch):
@@ -198,7 +203,7 @@ def test_config_init_does_not_overwrite_a_file(run):
     text = Path("bleepstore.yaml").read_text()
     assert "# port: 9000" in text
     assert run("config", "check")[0] == 0
-    message = "bleepstore: bleepstore.yaml: already exists: delete it or give another name\n"
+    message = "bleepstore: bleepstore.yaml: already exists: delete it or choose another name\n"
     assert run("config", "init") == (2, "", message)
     assert Path("bleepstore.yaml").read_text() == text
     assert run("config", "init", "other.yaml")[0] == 0
@@ -254,10 +259,10 @@ def test_presign_uses_aws_endpoint_url_unless_an_endpoint_is_given(run, monkeypa
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["get"], "name the object: bleepstore presign [get|put] s3://BUCKET/KEY"),
+        (["get"], "specify an object: bleepstore presign [get|put] s3://BUCKET/KEY"),
         (["delete", "bucket/key"], "delete: expected get or put before the object"),
         (["get", "s3://bucket"], "s3://bucket: expected s3://BUCKET/KEY"),
-        (["put", "s3://bucket/key", "--expires", "604801"], "expires must be 1 to 604800 seconds"),
+        (["put", "s3://bucket/key", "--expires", "604801"], "expires must be between 1 and 604800 seconds"),
     ],
 )
 def test_presign_refuses_in_one_line(run, arguments, message):
@@ -271,7 +276,7 @@ def test_presign_refuses_in_one_line(run, arguments, message):
 def test_default_keys_are_refused_for_other_machines(run, host):
     code, out, err = run("serve", "data", "--host", host, "--port", "0")
     assert (code, out) == (2, "")
-    assert err.startswith(f"bleepstore: server.host: {host} accepts other machines")
+    assert err.startswith(f"bleepstore: server.host: {host} is reachable from other machines")
     assert "BLEEPSTORE_AUTH_ACCESS_KEY" in err
     assert err.count("\n") == 1
 
@@ -305,8 +310,8 @@ def test_invalid_bucket_name_is_reported_in_one_line(launch):
     server = launch("data", "--bucket", "Bad_Name")
     assert server.process.wait(120) == 2
     assert server.complaints == (
-        "bleepstore: --bucket: 'Bad_Name' is not a valid bucket name: use 3 to 63 lower-case letters, "
-        "digits, dots and hyphens\n"
+        "bleepstore: --bucket: 'Bad_Name' is not a valid bucket name: use 3 to 63 lowercase letters, digits, "
+        "dots and hyphens\n"
     )
     assert not Path("data").exists()
 
@@ -386,7 +391,7 @@ def test_configured_default_keys_serve_other_machines_with_a_warning(launch, tmp
         "server: {host: 0.0.0.0}\nauth: {access_key: bleepstore, secret_key: bleepstore-secret}\n"
     )
     server = launch("data", "--config", str(tmp_path / "sample.yaml")).ready()
-    assert "WARNING bleepstore: the configured keys are the public defaults" in server.err
+    assert "WARNING bleepstore: the configured credentials are the public defaults" in server.err
     with urlopen(f"http://127.0.0.1:{server.port}/_bleepstore/health/ready", timeout=60) as reply:
         assert reply.status == 200
     assert server.end() == 0

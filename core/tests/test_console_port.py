@@ -125,7 +125,7 @@ def test_taken_configured_port_causes_one_warning_and_the_server_runs(start):
         server = start("--console-address", address)
         reason = f"{address}: is already in use by another program: stop it, or select another port"
         assert server.complaints.count("\n") == 1
-        assert f"WARNING bleepstore: the server runs without the console: {reason}" in server.complaints
+        assert f"WARNING bleepstore: the server will run without the console: {reason}" in server.complaints
         assert first_reply(f"http://127.0.0.1:{server.port}", BROWSER) == (403, None)
         assert server.end() == 0
 
@@ -181,7 +181,9 @@ def test_address_without_an_installed_console_is_named_only_in_the_banner(launch
 def test_console_for_other_machines_is_refused_without_keys(run):
     code, out, err = run("serve", "data", "--port", "0", "--console-address", "0.0.0.0:0")
     assert (code, out) == (2, "")
-    assert err.startswith("bleepstore: console.address: 0.0.0.0 accepts other machines, but no credentials")
+    assert err.startswith(
+        "bleepstore: console.address: 0.0.0.0 is reachable from other machines, but no credentials"
+    )
 
 
 def listening_ports(pid: int) -> set[int]:

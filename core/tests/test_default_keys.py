@@ -164,7 +164,7 @@ async def test_other_keys_and_unsigned_requests_are_accepted_from_any_address(tm
     reader = UserSettings(access_key="reader", secret_key=Secret("another"))
     async with site(tmp_path, auth=AuthSettings(users=(reader,))) as two:
         reply = await two.ask("GET", {"Via": "1.1 x"}, client=("10.0.0.1", 1), pair=("reader", "another"))
-        assert (reply.status_code, "default key pair" in reply.text) == (403, False)
+        assert (reply.status_code, "default credentials" in reply.text) == (403, False)
     async with site(tmp_path / "own", auth=AuthSettings(access_key=OWN[0], secret_key=Secret(OWN[1]))) as own:
         headers = {"Via": "1.1 x", "Origin": FOREIGN}
         endpoint = "http://s3.evil.example"
@@ -183,9 +183,9 @@ async def test_a_configured_default_pair_is_accepted_from_any_address_and_no_for
         headers = {"X-Forwarded-For": "10.0.0.2"}
         reply = await configured.ask("GET", headers, client=("10.0.0.1", 1))
         assert reply.status_code == (403 if as_user else 404)
-        assert "default key pair" not in reply.text
-        assert "default key pair" in (await configured.ask(headers={"Origin": FOREIGN})).text
-        assert "default key pair" in (await configured.ask("GET", endpoint="http://a.evil.example")).text
+        assert "default credentials" not in reply.text
+        assert "default credentials" in (await configured.ask(headers={"Origin": FOREIGN})).text
+        assert "default credentials" in (await configured.ask("GET", endpoint="http://a.evil.example")).text
 
 
 async def test_settings_of_another_process_remember_that_no_pair_was_configured():
@@ -356,7 +356,7 @@ async def test_refused_attempts_have_one_line_for_each_kind(default, caplog):
         (
             "SignatureDoesNotMatch",
             "InvalidAccessKeyId",
-            "default key pair",
+            "default credentials",
             "nor an ACL allows s3:ListBucket",
         ),
         strict=True,

@@ -55,12 +55,12 @@ def test_health_exits_with_1_without_a_server(port, capsys):
 
 
 def test_health_waits_for_files_and_stops_if_waiting_does_not_help(monkeypatch, capsys):
-    fetching = (False, "this node still fetches its files")
+    fetching = (False, "this node is still fetching its files")
     replies = [fetching, (True, '{"files": "complete"}'), fetching, (True, '{"files": "incomplete"}')]
     monkeypatch.setattr("bleepstore.cli.health.POLL_INTERVAL", 0)
     monkeypatch.setattr("bleepstore.cli.health._ask", lambda *_: replies.pop(0))
     assert [main(["health", "http://127.0.0.1:1", "--files", "--wait", "1h"]) for _ in range(2)] == [0, 1]
-    assert "waiting does not help" in capsys.readouterr().err
+    assert "waiting will not help" in capsys.readouterr().err
 
 
 def test_health_takes_the_option_endpoint(port, capsys):
@@ -68,7 +68,7 @@ def test_health_takes_the_option_endpoint(port, capsys):
     assert main(["health", "--endpoint", url]) == 0
     assert capsys.readouterr() == (f"{url}: ready\n", "")
     assert main(["health", f"{url}/other", "--endpoint", url]) == 2
-    assert "give only one address" in capsys.readouterr().err
+    assert "specify only one address" in capsys.readouterr().err
 
 
 def test_health_asks_its_own_server_and_notes_another_endpoint_variable(port, monkeypatch, capsys):

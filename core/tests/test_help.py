@@ -29,7 +29,7 @@ def test_help_lists_each_command_once_in_a_group(run):
 def test_commands_of_plugins_have_their_own_groups():
     specs = [CommandSpec(name="heat", help="100%"), CommandSpec(name="cool", help="", group="Kitchen")]
     listed = groups(help_pages.overview("", specs))
-    assert (listed["Commands of plugins"], listed["Kitchen"]) == (["heat"], ["cool"])
+    assert (listed["Plugin commands"], listed["Kitchen"]) == (["heat"], ["cool"])
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_command_of_a_missing_extra_says_how_to_install_it(monkeypatch):
     others = [point for point in discovery.installed_plugins() if point.name != "raft"]
     monkeypatch.setattr(discovery, "installed_plugins", lambda: others)
     assert re.search("not installed: pip install .*raft", missing_commands.advice(["cluster", "dev"], []))
-    assert "(needs the extra raft)" in help_pages.overview("", [CommandSpec(name="serve", help="")])
+    assert "(needs the raft extra)" in help_pages.overview("", [CommandSpec(name="serve", help="")])
 
 
 def test_command_of_a_disabled_extra_is_not_called_missing(run):

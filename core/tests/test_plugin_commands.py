@@ -93,7 +93,7 @@ BROKEN = [
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        "needs version 9.0 of the plugin API, and this release has 2.8",
+        "needs version 9.0 of the plugin API, but this release provides 2.8",
     ),
     (
         "misspelt",
@@ -141,7 +141,9 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     done = run_with(distribution("shop-old", plugin="broken", requires_api="(9, 0)"), *command)
     assert done.returncode == code
     assert text in done.stdout
-    reason = "needs version 9.0 of the plugin API, and this release has 2.8; continuing without this plugin"
+    reason = (
+        "needs version 9.0 of the plugin API, but this release provides 2.8; continuing without this plugin"
+    )
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 
 
@@ -150,7 +152,7 @@ def test_strict_check_fails_with_a_broken_plugin(distribution):
     site = distribution("shop-old", plugin="broken", requires_api="(9, 0)")
     done = run_with(site, "config", "check", "--strict")
     assert done.returncode == 2
-    assert "warning: the server does not start, because a plugin cannot be used" in done.stdout
+    assert "warning: the server will not start, because a plugin cannot be used" in done.stdout
 
 
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
@@ -256,4 +258,4 @@ def test_two_plugins_with_one_name_are_listed_as_active(distribution):
     done = run_with(distribution("second", plugin="same"), "plugins")
     assert (done.returncode, done.stderr) == (0, "")
     assert re.findall(r"^same +1.2.3 +(\w+) +yes", done.stdout, re.MULTILINE) == ["first", "second"]
-    assert "in plugins.disabled, second:same means only this one" in done.stdout
+    assert "in plugins.disabled, second:same refers only to this one" in done.stdout

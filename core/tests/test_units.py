@@ -15,7 +15,7 @@ def test_duration_accepts_every_unit() -> None:
     "text", ["", "7", "s", "-7s", "1.5h", "7 days", "7M", "7in", "1h30m", "9" * 13 + "s"]
 )
 def test_duration_refuses_other_texts(text: str) -> None:
-    with pytest.raises(ValueError, match="expected a time with its unit"):
+    with pytest.raises(ValueError, match="expected a duration with a unit"):
         Duration.parse(text)
 
 

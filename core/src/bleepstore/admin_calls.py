@@ -36,7 +36,7 @@ class AdminError(S3Error):
         "NoSuchProblem": (404, "No problem has this id or kind."),
         "NoSuchSnapshot": (404, "The bucket has no snapshot with this name or version."),
         "SnapshotAlreadyExists": (409, "The bucket already has a snapshot with this name."),
-        "Conflict": (409, "Another request has changed it at the same time."),
+        "Conflict": (409, "Another request changed the resource at the same time."),
     }
 
 
@@ -78,7 +78,7 @@ class Call:
             return default
         if text.isascii() and text.isdecimal() and len(text) < 20 and minimum <= int(text) <= maximum:
             return int(text)
-        raise AdminError("InvalidArgument", f"{name} must be {minimum} to {maximum}.")
+        raise AdminError("InvalidArgument", f"{name} must be between {minimum} and {maximum}.")
 
     async def bucket(self) -> BucketRecord:
         """The bucket in the path. Raises AdminError NoSuchBucket.

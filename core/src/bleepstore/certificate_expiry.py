@@ -64,7 +64,7 @@ class LoadedCertificates:
         name = f"Certificate {number} in" if len(self._loaded) > 1 else "The certificate in"
         in_file = _read_validities(self._file)
         if in_file and not any(one.ends_soon(time) for one in in_file):
-            remedy = f"The file is renewed, but the server still uses the old certificate: {reload}."
+            remedy = f"The file has been renewed, but the server still uses the old certificate: {reload}."
         else:
             alternative = ", or remove it from the file if it is not needed" if number > 1 else ""
             remedy = f"Renew the certificate{alternative}. Then {reload}."

@@ -42,7 +42,7 @@ CODES: dict[str, tuple[int, str]] = {
     "ExpiredToken": (400, "The provided token has expired."),
     "IdempotencyParameterMismatch": (
         400,
-        "An earlier request had the same client token and other parameters.",
+        "An earlier request had the same client token but different parameters.",
     ),
     "IllegalLocationConstraintException": (
         400,
@@ -183,7 +183,7 @@ CODES: dict[str, tuple[int, str]] = {
     "PreconditionFailed": (412, "At least one of the pre-conditions you specified did not hold"),
     # AWS has no quotas. SDKs retry after a 5xx and after codes of throttling, but not after this 403.
     "QuotaExceeded": (403, "The quota is exceeded."),
-    "ReplicaExists": (409, "The bucket has this version already."),
+    "ReplicaExists": (409, "The bucket already has this version."),
     "ReplicationConfigurationNotFoundError": (404, "The replication configuration was not found"),
     "RequestHeaderSectionTooLarge": (400, "Your request header section exceeds the maximum allowed size."),
     "RequestTimeTooSkewed": (
@@ -221,8 +221,8 @@ CODES: dict[str, tuple[int, str]] = {
     "UnsupportedMediaType": (415, "The annotation payload is not valid UTF-8 encoded text."),
     "UpstreamAccessDenied": (
         403,
-        "The storage service behind this server refuses the server's credentials or permissions. Ask the "
-        "operator of the server to look into its log.",
+        "The storage service behind this server rejected the server's credentials or permissions. Ask the "
+        "server's operator to check the log.",
     ),
     "XAmzContentSHA256Mismatch": (
         400,

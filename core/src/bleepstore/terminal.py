@@ -29,7 +29,7 @@ INTERRUPTED = 130
 PROGRESS_INTERVAL = 0.5
 """Seconds between two updates of the progress line."""
 NO_STORE = (
-    "there is no store: name the data directory as the first argument, or its configuration with --config"
+    "there is no store: specify the data directory as the first argument, or its configuration with --config"
 )
 """The error of a command that finds no database, after its path. Since API 2.5."""
 

@@ -119,7 +119,7 @@ def test_disabling_an_unknown_plugin_is_refused(distribution, found):
     points = found()
     message = refused(["metricz"], found=points, source="c.yaml:2: plugins.disabled")
     assert message == "c.yaml:2: plugins.disabled: no plugin is named 'metricz', did you mean metrics?"
-    assert refused(["zzz"], found=points).endswith("no plugin is named 'zzz'; there are metrics")
+    assert refused(["zzz"], found=points).endswith("no plugin is named 'zzz'; the plugins are metrics")
 
 
 # --- refusals ---------------------------------------------------------------------------------------
@@ -188,11 +188,11 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
 @pytest.mark.parametrize(
     ("requires_api", "reason"),
     [
-        ("(3, 0)", "needs version 3.0 of the plugin API, and this release has 2.8"),
-        ("(0, 9)", "needs version 0.9 of the plugin API, and this release has 2.8"),
-        ("(2, 9)", "needs version 2.9 of the plugin API, and this release has 2.8"),
-        ("None", "must state the plugin API that it needs: requires_api = (MAJOR, MINOR)"),
-        ("'1.0'", "must state the plugin API that it needs: requires_api = (MAJOR, MINOR)"),
+        ("(3, 0)", "needs version 3.0 of the plugin API, but this release provides 2.8"),
+        ("(0, 9)", "needs version 0.9 of the plugin API, but this release provides 2.8"),
+        ("(2, 9)", "needs version 2.9 of the plugin API, but this release provides 2.8"),
+        ("None", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
+        ("'1.0'", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
     ],
 )
 def test_plugin_for_another_api_version_is_refused(distribution, found, requires_api, reason):
@@ -246,7 +246,8 @@ def test_plugin_with_name_of_another_plugin_is_refused(distribution, found, body
         (
             SECTION,
             "my-disk",
-            "the configuration section my-disk: a section's name is a-z, 0-9 and _, and begins with a letter",
+            "the configuration section my-disk: a section name must begin with a letter and contain only "
+            "a-z, 0-9 and _",
         ),
     ],
 )
@@ -320,8 +321,8 @@ def test_error_of_failing_generator_hook_names_plugin(distribution, found):
 @pytest.mark.parametrize(
     ("returned", "message"),
     [
-        ("['x']", "must return objects of SectionSpec, and one is 'x'"),
-        ("5", "must return a list of objects of SectionSpec, and returned 5"),
+        ("['x']", "must return objects of SectionSpec, but one item is 'x'"),
+        ("5", "must return a list of objects of SectionSpec, but returned 5"),
     ],
 )
 def test_hook_with_a_wrong_return_type_is_refused(distribution, found, returned, message):

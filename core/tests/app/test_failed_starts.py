@@ -123,9 +123,13 @@ async def test_failed_build_of_engine_is_reported_in_one_line(tmp_path, where, m
 @pytest.mark.parametrize(
     ("hook", "returned", "message"),
     [
-        ("authenticators", [object], "must return objects of Authenticator, and one is the class object"),
-        ("event_sinks", 5, "must return a list of objects of EventSink, and returned 5"),
-        ("exchange_wrappers", ["x"], "must return callables, and one is 'x'"),
+        (
+            "authenticators",
+            [object],
+            "must return instances of Authenticator, but one item is the class object",
+        ),
+        ("event_sinks", 5, "must return a list of instances of EventSink, but returned 5"),
+        ("exchange_wrappers", ["x"], "must return callables, but one item is 'x'"),
     ],
 )
 async def test_hook_with_a_wrong_return_type_refuses_to_start(tmp_path, hook, returned, message):
@@ -218,7 +222,7 @@ async def test_route_outside_the_plugin_paths_refuses_to_start(tmp_path, path):
 
     message = await fails(create_app(settings(tmp_path), with_plugin(Plugin())))
     assert path in message
-    assert "is not below /_bleepstore/" in message
+    assert "is not under /_bleepstore/" in message
 
 
 class Sink(EventSink):

@@ -124,9 +124,9 @@ async def test_plugin_can_have_the_operations_of_a_disabled_feature_only(install
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        ('name="RunInventory", path="/shop"', "plugin inventory already has the admin call RunInventory"),
-        ('name="Shop", path="/buckets/{name}"', "plugin admin already has the admin call GET /buckets/*"),
-        ('name="Shop", path="shop"', "the path of the admin call Shop must be like /a/{b}"),
+        ('name="RunInventory", path="/shop"', "plugin inventory already defines the admin call RunInventory"),
+        ('name="Shop", path="/buckets/{name}"', "plugin admin already defines the admin call GET /buckets/*"),
+        ('name="Shop", path="shop"', "the path of the admin call Shop must have the form /a/{b}"),
         ('name="Shop", path="/shop", permission=listing', "Shop has a permission, which must be for the"),
     ],
 )

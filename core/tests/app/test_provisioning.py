@@ -141,7 +141,7 @@ async def test_start_leaves_the_feature_level_until_a_quota_is_configured(
     assert "feature level" not in caplog.text
     assert await level_after_start(quota=10) > 1
     (line,) = [record.message for record in caplog.records if "feature level" in record.message]
-    assert "the oldest BleepStore that opens it is" in line
+    assert "the oldest BleepStore that can open it is" in line
     assert await level_after_start(quota=10) > 1
     assert caplog.text.count("feature level") == 1
 

@@ -73,5 +73,5 @@ def test_wildcards_in_folder_are_escaped() -> None:
 
 @pytest.mark.parametrize("place", ["/raw/", "*", "Lake/raw/", "lake/" + "x" * 1024, "lake/\udcff"])
 def test_invalid_place_is_refused(place: str) -> None:
-    with pytest.raises(ValueError, match=r"name of a bucket|bytes of UTF-8"):
+    with pytest.raises(ValueError, match=r"valid bucket name|bytes of UTF-8"):
         call_to_grant("admin", place)

@@ -71,7 +71,7 @@ async def test_signature_for_a_host_that_the_proxy_replaced_names_the_setting(li
 
 async def test_reason_is_not_cut_inside_the_name_of_an_action(lines):
     attempts = RefusedAttempts()
-    attempts.note(request(), S3Error("AccessDenied", "bleepstore:GetStatus is for administrators."))
+    attempts.note(request(), S3Error("AccessDenied", "bleepstore:GetStatus is restricted to administrators."))
     attempts.close()
     assert "bleepstore:GetStatus" in lines()[0]
 

@@ -84,7 +84,7 @@ async def test_headers_of_interim_replies_and_bytes_after_the_reply_are_ignored(
 
 async def test_head_of_a_reply_is_limited() -> None:
     async with answering(b"HTTP/1.1 200 OK\r\nx: " + b"y" * MIB + b"\r\n\r\n") as client:
-        with pytest.raises(ClientError, match="its reply is not HTTP"):
+        with pytest.raises(ClientError, match="its response is not HTTP"):
             await client.request("GET", "/")
 
 
@@ -130,7 +130,7 @@ async def test_reason_of_a_refused_upload_is_read_after_the_connection_was_reset
     "endpoint", ["127.0.0.1:9000", "ftp://host", "http://", "http://a:b", "http://u:p@host"]
 )
 async def test_wrong_endpoint_is_an_error(endpoint: str) -> None:
-    with pytest.raises(ClientError, match="is not an http:// or https:// address"):
+    with pytest.raises(ClientError, match="is not an http:// or https:// server address"):
         HttpTransport(endpoint)
 
 

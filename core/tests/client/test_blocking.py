@@ -59,7 +59,7 @@ def test_refusal_of_the_keys_names_the_access_key() -> None:
 def test_wait_sets_the_timeout() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent, client_of(silent.getsockname()[1]) as client:
         client.wait(0.05)
-        with pytest.raises(CommandFailed, match="does not answer: it takes too long"):
+        with pytest.raises(CommandFailed, match="does not answer: timed out"):
             client.call("GET", "status")
 
 

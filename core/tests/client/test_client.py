@@ -60,7 +60,7 @@ async def test_access_key_that_no_header_can_have_is_refused(client: Client, acc
 
 async def test_empty_key_does_not_name_the_bucket(client: Client) -> None:
     for call in (client.delete_object("box", ""), client.put_object("new", "", b"")):
-        with pytest.raises(ClientError, match="key of an object cannot be empty"):
+        with pytest.raises(ClientError, match="object key cannot be empty"):
             await call
     assert [bucket.name for bucket in await client.list_buckets()] == ["box"]
 

@@ -57,7 +57,7 @@ async def test_faults_of_proxy_are_named_without_credentials(origin: Origin) -> 
         unused.bind(("127.0.0.1", 0))
         closed = f"127.0.0.1:{unused.getsockname()[1]}"
         for url, reason in (
-            (f"http://{USER}:guess@{proxy.address}", f"http://{proxy.address} refuses the user name or"),
+            (f"http://{USER}:guess@{proxy.address}", f"http://{proxy.address} rejected the user name or"),
             (f"http://{proxy.address}", "needs a user name and password"),
             (f"http://{USER}:guess@{closed}", f"no proxy is running at http://{closed}"),
         ):

@@ -27,7 +27,7 @@ def test_settings_of_a_target_reach_a_worker():
         ("D:\\backups", "for this folder, write file:///D:/backups"),
         ("file://mnt/backups", "expected three slashes"),
         ("me@nas:backups", "expected a URL"),
-        ("https://a:hush@s3.example/b", "The address of the service is a separate setting"),
+        ("https://a:hush@s3.example/b", "The service endpoint is a separate setting"),
     ],
 )
 def test_wrong_url_is_refused_with_the_right_form(capsys, url, message):
@@ -93,10 +93,13 @@ def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, m
 @pytest.mark.parametrize(
     ("text", "warning"),
     [
-        ("backup: {to: 'file:///b', key_file: lost}", "the server makes no backups without this file"),
+        ("backup: {to: 'file:///b', key_file: lost}", "the server cannot make backups without this file"),
         ("backup: {key_file: k, every: 1h}", "backup.every: the server makes no backups, because backup.to"),
         ("backup: {to: 'file:///b', key_file: k, aws: {region: a}}", "backup.aws.region: is not used"),
-        ("backup: {to: 'file:///b', key_file: k}\nencryption: {root_key_file: k}", "has a root key"),
+        (
+            "backup: {to: 'file:///b', key_file: k}\nencryption: {root_key_file: k}",
+            "contains one of the store's root keys",
+        ),
     ],
 )
 def test_doubtful_setting_gets_one_warning(capsys, text, warning):

@@ -56,5 +56,5 @@ def test_invalid_name_in_sources_of_replication_is_only_a_warning(load_text):
 
 
 def test_bucket_with_two_owners_is_refused(load_text):
-    with pytest.raises(ConfigError, match="gives the bucket photos another owner"):
+    with pytest.raises(ConfigError, match="gives the bucket photos a different owner"):
         load_text(ACCOUNTS + "buckets: [photos, tenant/photos]")

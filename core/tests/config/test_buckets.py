@@ -41,7 +41,7 @@ def test_buckets_variable_sets_names_and_public_access(load_text):
         ("{images: {quota: -5}}", "expected a number of bytes"),
         ("{images: {keep_deleted: 36h}}", "keep_deleted: expected 1d to 36500d, found 36h"),
         ("{images: {keep_deleted: 0d}}", "keep_deleted: expected 1d to 36500d, found 0d"),
-        ("{images: {keep_deleted: 30}}", "expected a time with its unit, such as 10s, 5m or 1d"),
+        ("{images: {keep_deleted: 30}}", "expected a duration with a unit, such as 10s, 5m or 1d"),
         ("{images: {publik: read}}", "unknown key, did you mean public?"),
         ("{images: , other: }", "expected NAME or {NAME: {public: read}}, found"),
         ("{Images: {public: read}}", "'Images' is not a valid bucket name"),

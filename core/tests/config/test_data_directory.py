@@ -99,7 +99,7 @@ def test_two_databases_are_refused_until_the_setting_names_one(run, work):
         Path(folder, "metadata.db").touch()
     message = (
         f"bleepstore: metadata.sqlite.path: found {work}/disk/metadata.db and "
-        f"{work}/bleepstore-data/metadata.db: set it to the right one\n"
+        f"{work}/bleepstore-data/metadata.db: set it to the correct one\n"
     )
     for command in (["serve"], ["scrub"], ["backup", "copy"], ["config", "show"], ["config", "check"]):
         assert run(*command, "--config", "c.yaml") == (2, "", message)
@@ -116,8 +116,8 @@ def test_start_without_the_database_of_existing_objects_is_refused(run, work, mo
     code, _, error = run("import", "../pictures", "--into", "photos", "--config", str(work / "c.yaml"))
     assert (code, error) == (
         2,
-        f"bleepstore: metadata.sqlite.path: {work}/disk/blobs has objects but no metadata.db: "
-        "set it to the database of these objects\n",
+        f"bleepstore: metadata.sqlite.path: {work}/disk/blobs has objects but no metadata.db: set it to the "
+        "database for these objects\n",
     )
     assert "metadata.db" not in files("../disk/blobs")
 

@@ -117,9 +117,7 @@ def test_white_space_at_the_end_of_a_secret_is_removed_with_a_warning(load_text)
     loaded = load_text(environ=pair("secret\n"))
     assert loaded.settings.auth.secret_key.reveal() == "secret"
     (warning,) = loaded.warnings
-    assert warning.startswith(
-        "BLEEPSTORE_AUTH_SECRET_KEY: auth.secret_key: white space at its end was removed"
-    )
+    assert warning.startswith("BLEEPSTORE_AUTH_SECRET_KEY: auth.secret_key: trailing whitespace was removed")
     assert "secret\n" not in warning
 
 

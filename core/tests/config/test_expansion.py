@@ -168,5 +168,5 @@ def test_password_in_a_plain_setting_of_a_plugin_is_not_shown(load_text, with_ma
 
 @pytest.mark.parametrize(("text", "toml"), [("server: {port: ${P}}", False), ("[server]\nport = ${P}", True)])
 def test_variable_without_the_necessary_quotes_gets_a_hint(load_text, text, toml):
-    with pytest.raises(ConfigError, match="write a variable in quotes"):
+    with pytest.raises(ConfigError, match="put the variable in quotes"):
         load_text(text, toml=toml)

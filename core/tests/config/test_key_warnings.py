@@ -38,7 +38,12 @@ def test_key_in_configuration_keeps_its_value_and_warning_has_its_line(load_text
 
 @pytest.mark.parametrize(
     ("key", "cause"),
-    [*MISTAKES, ("${HUSH}", "looks like a variable"), ('"hush"', "has quotes"), ("hush # old", "the # and")],
+    [
+        *MISTAKES,
+        ("${HUSH}", "looks like a variable"),
+        ('"hush"', "contains quotes"),
+        ("hush # old", "the # and"),
+    ],
 )
 def test_key_in_variable_keeps_its_value_and_warning_has_the_variable(load_text, key, cause):
     loaded = load_text(environ={"MINIO_ROOT_USER": "team", "MINIO_ROOT_PASSWORD": key})
@@ -74,8 +79,8 @@ def test_intended_key_has_no_warning(load_text, key):
         ("hush-hush\n\n#production", "secret:3: a comment line"),
         ("# put the key here", "secret:1: a comment line"),
         ("team\nhush-hush", "secret:2: has several lines"),
-        (" hush-hush", "secret:1: begins with white space"),
-        ("h\0u\0s\0h\0", "secret:1: has NUL characters"),
+        (" hush-hush", "secret:1: begins with whitespace"),
+        ("h\0u\0s\0h\0", "secret:1: contains NUL characters"),
     ],
 )
 def test_secret_file_keeps_its_value_and_warning_has_its_line(load_text, content, warning):
@@ -104,8 +109,8 @@ def test_warning_about_file_of_users_has_its_line(load_text, content):
     [
         ("users: [{access_key: a, secret_key_file: secret}]", {}, "secret:1: a comment line"),
         ("users: [{access_key: a, secret_key: $HUSH}]", {}, "8 to 256 .*looks like a variable"),
-        (None, {"MINIO_KMS_SECRET_KEY_FILE": "secret"}, "remove the comment in line 1"),
-        (None, {"BLEEPSTORE_AUTH_ACCESS_KEY_FILE": "secret"}, "remove the comment in line 1"),
+        (None, {"MINIO_KMS_SECRET_KEY_FILE": "secret"}, "remove the comment on line 1"),
+        (None, {"BLEEPSTORE_AUTH_ACCESS_KEY_FILE": "secret"}, "remove the comment on line 1"),
     ],
 )
 def test_error_about_invalid_key_has_the_cause(load_text, text, environ, cause):
@@ -122,9 +127,9 @@ def test_error_about_invalid_key_has_the_cause(load_text, text, environ, cause):
         ('MINIO_ROOT_PASSWORD="hush" # was "hush2"', "MINIO_ROOT_PASSWORD: the # and"),
         ("export MINIO_ROOT_PASSWORD=hush # old", "MINIO_ROOT_PASSWORD: the # and"),
         ("MINIO_ROOT_PASSWORD= # set it", "MINIO_ROOT_PASSWORD: the # and"),
-        ("MINIO_ROOT_PASSWORD=\u201chush\u201d", "MINIO_ROOT_PASSWORD: has curly quotes"),
+        ("MINIO_ROOT_PASSWORD=\u201chush\u201d", "MINIO_ROOT_PASSWORD: contains curly quotes"),
         ('MINIO_ROOT_PASSWORD="${HUSH}"', "MINIO_ROOT_PASSWORD: looks like a variable"),
-        ('MINIO_ROOT_PASSWORD="hush', "MINIO_ROOT_PASSWORD: the value does not end with"),
+        ('MINIO_ROOT_PASSWORD="hush', "MINIO_ROOT_PASSWORD: the value has no matching closing"),
         ("aHVzaA_hush== # old", "the # and"),
         ('MINIO_ROOT_PASSWORD="hush # hush"', None),
         ("MINIO_ROOT_PASSWORD=#hush#hush", None),
@@ -156,4 +161,4 @@ def test_secret_file_of_user_command_gets_the_same_warnings(capsys):
     Path("secret").write_text("\u201chush-hush\u201d\n", encoding="utf-8")
     options = Namespace(secret_file="secret", secret_key=None, secret_argument=None, secret_env=None)
     assert _chosen_secret(options) == "\u201chush-hush\u201d"
-    assert capsys.readouterr().err.startswith("bleepstore: secret: has curly quotes")
+    assert capsys.readouterr().err.startswith("bleepstore: secret: contains curly quotes")

@@ -59,7 +59,7 @@ def test_error_for_unknown_key_suggests_the_nearest_valid_key(load_text, text, m
         ("[server\n", "c.toml:1: Expected ']' at the end of a table declaration"),
         ("[server]\nport = [", "c.toml:2: Invalid value"),
         ("[server]\nport = 1\nport = 2\n", "c.toml:3: Cannot overwrite a value"),
-        ("[server]\nhost = 2020-01-01\n", "c.toml:2: server.host: expected a text (put numbers in quotes)"),
+        ("[server]\nhost = 2020-01-01\n", "c.toml:2: server.host: expected a string (put numbers in quotes)"),
     ],
 )
 def test_errors_in_toml_name_their_line_as_in_yaml(load_text, text, message):
@@ -77,12 +77,12 @@ def test_errors_in_toml_name_their_line_as_in_yaml(load_text, text, message):
         ("server: 5\n", "1: server: expected a section with keys, found 5"),
         (
             "server:\n  domains: [a,\n    5]\n",
-            "3: server.domains[1]: expected a text (put numbers in quotes), found 5",
+            "3: server.domains[1]: expected a string (put numbers in quotes), found 5",
         ),
         ("server:\n  domains: {a: 1}\n", '2: server.domains: expected a list, found {"a": 1}'),
         (
             "auth:\n  access_key: 123\n",
-            "2: auth.access_key: expected a text (put numbers in quotes), found 123",
+            "2: auth.access_key: expected a string (put numbers in quotes), found 123",
         ),
         ("auth:\n  acls: off\n", '2: auth.acls: expected "enabled" or "disabled", found false'),
         (
@@ -125,7 +125,10 @@ def test_error_never_contains_a_secret(load_text, text):
         ("server:\n  port: 1\n  port: 2\n", "c.yaml:3: server.port: is set twice, first in line 2"),
         ("a: &a [*a]\n", "c.yaml: is nested too deeply"),
         ("a: &a {b: *a}\n", "c.yaml: is nested too deeply"),
-        ("server:\n  host: !!python/object/apply:os.system [ls]\n", "c.yaml:2: server.host: expected a text"),
+        (
+            "server:\n  host: !!python/object/apply:os.system [ls]\n",
+            "c.yaml:2: server.host: expected a string",
+        ),
         (
             "server:\n  host: !!python/name:os.system x\n",
             "c.yaml:2: invalid YAML (could not determine a constructor",
@@ -145,7 +148,7 @@ def test_unreadable_file_is_reported_in_one_line(load_text, text, message):
     [
         ('server:\n  region: "eu\n  port: 1\n', "; a quote or bracket begins in line 2"),
         ("server:\n  domains: [a\n  port: 1\n", "; a quote or bracket begins in line 2"),
-        ('data_dir: "C:\\Users\\me"\n', "; write a path with backslashes in single quotes"),
+        ('data_dir: "C:\\Users\\me"\n', "; put a path with backslashes in single quotes"),
     ],
 )
 def test_mistake_of_syntax_gets_a_hint(load_text, text, hint):

@@ -66,14 +66,14 @@ def test_shown_settings_contain_no_secret_of_a_target(load_text):
     ("target", "message"),
     [
         ("jobs: {type: webhok}", "jobs.type: no plugin provides 'webhok', did you mean webhook?"),
-        ("jobs: {url: 'http://a'}", "jobs.type: must be set; there are "),
+        ("jobs: {url: 'http://a'}", "jobs.type: must be set; valid types are "),
         ("jobs: {type: webhook}", "jobs.url: must be set"),
         ("jobs: {type: webhook, urk: x}", "jobs.urk: unknown key, did you mean url?"),
         ("jobs: {type: webhook, url: 'ftp://x:geheim@a'}", "jobs.url: expected an address such as https:"),
         ("jobs: {type: webhook, url: 'http://a', ca_file: no.pem}", "jobs.ca_file: "),
         ("jobs: {type: webhook, url: 'http://a', token: \"a\\nb\"}", "jobs.token: must be one line of ASCII"),
         ("jobs: {type: webhook, url: 'http://a', arn: jobs}", "jobs.arn: 'jobs' is not an ARN, such as arn:"),
-        ("a b: {type: webhook}", "a b: the name of a target has up to 64 letters"),
+        ("a b: {type: webhook}", "a b: a target name can contain up to 64 letters"),
         ("jobs: yes", "jobs: expected a section with keys, such as {type: webhook, url: URL}"),
     ],
 )

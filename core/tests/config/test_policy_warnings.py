@@ -21,7 +21,7 @@ POLICY = {
     ]
 }
 UNKNOWN = "the action s3:DeleteObjects does not exist, did you mean s3:DeleteObject?"
-NO_OBJECTS = f"{LAKE} names no objects, so the statement allows s3:GetObject for none of them; add {LAKE}/*"
+NO_OBJECTS = f"{LAKE} matches no objects, so the statement allows s3:GetObject for none of them; add {LAKE}/*"
 
 
 def mistakes(action, resource="*", *others) -> list[str]:

@@ -67,7 +67,7 @@ def test_backend_gets_its_url_and_the_settings_next_to_it(archive):
         ("{shelves: {room: attic}}", "archive.shelves.room"),
         ("{other: {timeout: 1}}", "archive.other"),
         ("{to: 'shelf://a', shelves: {timeout: 0}}", "archive.shelves: timeout: must be at least 1"),
-        ("{to: 'tape://a'}", "the installed ones have file://, shelf://"),
+        ("{to: 'tape://a'}", "the installed ones support file://, shelf://"),
     ],
 )
 def test_wrong_setting_is_named(archive, text, message):

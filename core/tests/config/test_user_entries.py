@@ -90,7 +90,7 @@ keys = [{{access_key = "b", secret_key = "{SECRET}", expires = 2030-01-31T12:00:
         ),
         (
             "users:\n  - access_key: app\n    secret_key: 12345678",
-            ":3: users[0].secret_key: expected a text (put",
+            ":3: users[0].secret_key: expected a string (put",
         ),
         (
             "users:\n  - access_key: app\n    secret_key: *hush-hush",
@@ -106,15 +106,21 @@ keys = [{{access_key = "b", secret_key = "{SECRET}", expires = 2030-01-31T12:00:
         ("users:\n  - secret_key: hush-hush", ":2: users[0].access_key: must be set"),
         ("users:\n  app: {secret_key: hush-hush}", ":1: users: expected a list"),
         ("users:\n  - {access_key: a, secret_key_file: gone}", "gone: No such file"),
-        ("users:\n  - a/b:hush-hush:admin", ":2: users[0].access_key: the access key has '/' at position 2"),
+        (
+            "users:\n  - a/b:hush-hush:admin",
+            ":2: users[0].access_key: the access key contains '/' at position 2",
+        ),
         ("users:\n  - a!b:hush-hush:admin", "set `name` too"),
-        ("users:\n  - bleepstore:hush-hush:admin", "'bleepstore' is already used by the first account"),
-        (ENTRY + "    name: two words", ":4: users[0].name: a name has 1 to 128"),
+        ("users:\n  - bleepstore:hush-hush:admin", "'bleepstore' is already used by the root account"),
+        (ENTRY + "    name: two words", ":4: users[0].name: a name must have 1 to 128"),
         (ENTRY + "    rights: [readwrite]", ":4: users[0].rights[0]: expected one of read-only,"),
         (ENTRY + "    rights: ['read-only:']", "rights[0]: expected a bucket or a folder after read-only:"),
         (ENTRY + "    rights: [read-only:Lake]", "rights[0]: expected a bucket or a folder after read-only:"),
-        (ENTRY + "    rights:\n    - {secret_key: hush-hush}", ":5: users[0].rights[0]: expected a text"),
-        (ENTRY + "    groups: [reader]\ngroups: {readers: }", "no group of this name, did you mean readers?"),
+        (ENTRY + "    rights:\n    - {secret_key: hush-hush}", ":5: users[0].rights[0]: expected a string"),
+        (
+            ENTRY + "    groups: [reader]\ngroups: {readers: }",
+            "no group with this name, did you mean readers?",
+        ),
         (ENTRY + "    policy: {Statement: [{Effect: Permit}]}", ":4: users[0].policy: invalid policy: "),
         (ENTRY + "    policy: gone.json", "gone.json: No such file"),
         (
@@ -175,7 +181,7 @@ def test_empty_limit_of_a_key_gets_a_warning(load_text):
     key = f'    keys:\n      - {{access_key: b, secret_key: {SECRET}, expires: "${{END}}", policy: }}\n'
     expires, policy = load_text(ENTRY + key, environ={"END": ""}).warnings
     assert expires.endswith("users[0].keys[0].expires: is empty, so the key never expires")
-    assert policy.endswith("users[0].keys[0].policy: is empty, so the key has all rights of its user")
+    assert policy.endswith("users[0].keys[0].policy: is empty, so the key has all of its user")
 
 
 def test_comments_and_blank_lines_are_ignored(load_text, tmp_path):

@@ -62,7 +62,7 @@ def test_key_of_another_certificate_is_named(files):
     files["key"].write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     with pytest.raises(UnusableFile) as caught:
         load_certificate(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), **files)
-    assert str(caught.value) == f"{files['key']}: is not the key of the certificate {files['certificate']}"
+    assert str(caught.value) == f"{files['key']}: does not match the certificate {files['certificate']}"
 
 
 def test_missing_bundle_of_a_command_is_named(monkeypatch):

@@ -90,4 +90,4 @@ def test_plugins_warns_that_its_commands_replace_each_other(tmp_path, monkeypatc
     for name in ("one", "two"):
         monkeypatch.setitem(PARTS, name, Part(name, f"bleepstore-{name}", extra=name))
     main(["plugins"])
-    assert "To add several extras, name all of them in one command" in capsys.readouterr().out
+    assert "To add several extras, list them all in one command" in capsys.readouterr().out

@@ -66,5 +66,5 @@ def test_users_of_one_account_do_not_multiply_its_listeners():
     for number in range(10):
         Listener(limit, ("first", f"user-{number}"))
     assert (len(ended(others)), len(ended(busy))) == (0, 10)
-    with pytest.raises(S3Error, match="Too many clients listen"):
+    with pytest.raises(S3Error, match="Too many clients are listening"):
         Listener(limit, BUSY)

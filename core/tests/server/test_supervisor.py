@@ -303,7 +303,7 @@ def test_limit_of_open_files_is_raised_for_the_configured_connections(launch, ha
     environ = {"BLEEPSTORE_SERVER_LIMITS_CONNECTIONS": "100"}
     server = launch("data", environ=environ, through=limited).ready()
     assert resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE) == (expected, hard)
-    assert ("100 connections need 612 open files, and the system allows 400" in server.err) == (hard == 400)
+    assert ("100 connections need 612 open files, but the system allows 400" in server.err) == (hard == 400)
 
 
 # --- workers ----------------------------------------------------------------------------------------
@@ -423,7 +423,7 @@ def test_start_waits_for_running_requests_of_a_killed_server(launch):
         first.process.kill()
         first.process.wait()
         second = launch(str(first.folder / "data"), port=first.port)
-        second.wait_with_output(lambda: "waiting until their requests are finished" in second.err, "line")
+        second.wait_with_output(lambda: "waiting for their requests to finish" in second.err, "line")
         (worker,) = re.findall(r"server that has died \(pid (\d+)", second.err)
         assert is_alive(int(worker))
         connection.sendall(b"bytes")

@@ -417,6 +417,8 @@ async def test_writer_of_another_version_is_refused_by_name(socket_path: Path) -
         writer.close()
 
     async with await asyncio.start_unix_server(upgraded, socket_path):
-        with pytest.raises(MetadataFailed, match="another version of BleepStore: restart the server"):
+        with pytest.raises(
+            MetadataFailed, match="is running a different version of BleepStore: restart the server"
+        ):
             await CommandClient.connect(socket_path)
         assert await asyncio.wait_for(received, PATIENCE) == b""

@@ -102,7 +102,7 @@ async def test_database_of_another_program_is_refused_and_unchanged(
     path = tmp_path / "metadata.db"
     execute(path, "CREATE TABLE songs (title TEXT)", "INSERT INTO songs VALUES ('Blackbird')")
     before = path.read_bytes()
-    assert "not one of BleepStore" in await refusal(start_engine)
+    assert "not a BleepStore database" in await refusal(start_engine)
     assert path.read_bytes() == before
 
 
@@ -111,7 +111,7 @@ async def test_database_of_another_program_is_refused_and_unchanged(
     [
         (
             "PRAGMA user_version = 3",
-            "has schema version 3, and this BleepStore reads version 2: use a newer release",
+            "has schema version 3, but this BleepStore reads version 2: use a newer release",
         ),
         ("UPDATE state SET feature_level = 99", "needs feature level 99"),
         ("DELETE FROM state", "is damaged"),
@@ -243,8 +243,8 @@ async def test_database_from_before_versions_keeps_its_feature_level_until_versi
     await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
     assert level() == (3,)
     assert caplog.messages == [
-        "this store now has feature level 3, because a new feature is used: "
-        "the oldest BleepStore that opens it is 0.2"
+        "this store now has feature level 3, because a new feature is used: the oldest BleepStore that can "
+        "open it is 0.2"
     ]
 
 

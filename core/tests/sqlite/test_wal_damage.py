@@ -111,7 +111,7 @@ def test_loss_of_any_sector_of_the_last_commit_is_a_torn_end(crashed) -> None:
 
 def test_torn_commit_is_dropped_with_a_warning(crashed, caplog) -> None:
     check_log(path := store(crashed, flip=start_of(LAST) + 2000), durable=True)
-    assert "as after a power cut, and is dropped (commits: 1)" in caplog.text
+    assert "as after a power failure, and is dropped (commits: 1)" in caplog.text
     assert seq_after_start(path) == COMMITS - 1
 
 

@@ -128,7 +128,7 @@ async def test_task_reports_a_copy_that_it_gave_up(services, store, snapshot, mo
     await finish_all(services)
     assert await state_of(store, snapshot) is None
     (problem,) = services.problems.recorded(GIVEN_UP)
-    assert "The snapshot monday of bucket was given up" in problem.text
+    assert "The snapshot monday of bucket was abandoned" in problem.text
 
 
 async def test_task_works_on_all_copies_in_turns(services, store, bucket, snapshot, commands):

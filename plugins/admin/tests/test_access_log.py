@@ -113,7 +113,7 @@ async def test_refused_default_key_pair_has_the_rule(serve: Serve, lines: Callab
         await client.get(url("GET", "k", "http://shop.example"))
     (line,) = lines()
     assert " 403 GetObject " in line
-    assert 'rule="The default key pair is not accepted for a host name that someone else' in line
+    assert 'rule="The default credentials are not accepted for a host name that someone else' in line
 
 
 @pytest.mark.parametrize("as_json", [False, True])

@@ -62,10 +62,10 @@ async def working(_):
 FAILURES = [
     (raising, "raises ValueError."),
     (cancelled, "raises CancelledError"),
-    (hanging, "does not end"),
+    (hanging, "did not finish"),
     (nonsense, "not a MetricFamily"),
     (lambda _: None, "raises TypeError"),
-    (returning(name="a b"), "not a valid name"),
+    (returning(name="a b"), "not a valid metric name"),
     (returning(name="bleepstore_requests_total"), "another metric"),
     (returning(name="bleepstore_request_duration_seconds_sum"), "another metric"),
     (returning(name="bleepstore_lifecycle_actions", kind="counter"), "another metric"),

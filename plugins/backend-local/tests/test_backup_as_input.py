@@ -168,7 +168,7 @@ def test_link_at_objects_is_refused_by_backup_and_for_other_owners(linked_blob, 
     else:
         monkeypatch.setattr(os, "geteuid", lambda: 4711)
     code, output = run("restore")
-    assert (code, "and not of root or of you" in output) == (2, True), output
+    assert (code, "not by root or you" in output) == (2, True), output
 
 
 def test_restore_refuses_links_below_a_linked_objects_and_names_a_missing_disk(linked_blob, run):

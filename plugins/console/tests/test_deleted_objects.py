@@ -166,9 +166,9 @@ def test_deletion_with_invalid_id_deletes_nothing(server, s3, bucket, digits):
     client = connect(server.url, "s3", FIRST)
     header = {"x-bleepstore-deletion-id": digits}
     client.meta.events.register("before-call", lambda params, **_: params["headers"].update(header))
-    with pytest.raises(ClientError, match="12 lower-case hex digits"):
+    with pytest.raises(ClientError, match="12 lowercase hex digits"):
         client.delete_object(Bucket=bucket, Key="a")
-    with pytest.raises(ClientError, match="12 lower-case hex digits"):
+    with pytest.raises(ClientError, match="12 lowercase hex digits"):
         client.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a"}]})
     assert current(s3, bucket) == ["a"]
 

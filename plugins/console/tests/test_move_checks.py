@@ -226,7 +226,7 @@ def test_rename_names_those_whose_deny_ends(console, s3, iam):
     bucket = new_bucket(s3, KEYS)
     add_user(iam, bucket, allow("s3:*", f"{bucket}/*"), deny("s3:GetObject", f"{bucket}/a/b/*"))
     page = rename(console, bucket)
-    assert (people(page), people(page, "Access opens")) == (set(), {bucket})
+    assert (people(page), people(page, "Access is gained by")) == (set(), {bucket})
 
 
 def test_person_who_may_not_list_users_is_warned_without_names(sign_in_with, s3, iam):

@@ -46,7 +46,7 @@ def test_time_of_the_last_backup_is_shown(console, server, tmp_path):
 def test_other_accounts_do_not_see_the_server(sign_in):
     page = sign_in(SECOND).get("/server")
     assert page.status_code == 403
-    assert "bleepstore:GetServer is for administrators." in page.text
+    assert "bleepstore:GetServer is restricted to administrators." in page.text
     assert __version__ not in page.text
     assert 'href="/server"' not in page.text
 

@@ -221,7 +221,7 @@ def test_user_is_offered_only_what_it_may_change(console, sign_in, bucket):
     for tab in tabs:
         assert "<button" not in visitor.get(tab).text.partition("<main")[2], tab
     refused = visitor.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 GB"})
-    assert (refused.status_code, "is for administrators" in refused.text) == (403, True)
+    assert (refused.status_code, "is restricted to administrators" in refused.text) == (403, True)
 
 
 @pytest.mark.full

@@ -145,7 +145,7 @@ def test_user_that_cannot_be_deleted_after_a_refusal_is_reported(iam, sign_in, a
         ({"policy": "</textarea>{"}, "The policy is invalid"),
         ({"policy": "{}", "key_rights": "read-only"}, "not both"),
         ({"key_bucket": "lake/raw/"}, "Select the permissions that the key has in lake/raw/"),
-        ({"key_bucket": "No!", "key_rights": "read-only"}, "is not the name of a bucket"),
+        ({"key_bucket": "No!", "key_rights": "read-only"}, "is not a valid bucket name"),
     ],
 )
 def test_refused_further_key_changes_nothing_and_keeps_the_form(console, iam, add_user, name, fields, cause):

@@ -132,7 +132,7 @@ def test_user_is_deleted_only_after_its_name_was_typed(console, name):
     ("form", "sentence"),
     [
         ({"rights": "everything"}, "must be one of read-only"),
-        ({"rights": "admin", "bucket": "No!"}, "is not the name"),
+        ({"rights": "admin", "bucket": "No!"}, "is not a valid bucket name"),
     ],
 )
 def test_invalid_rights_create_no_user(console, name, form, sentence):

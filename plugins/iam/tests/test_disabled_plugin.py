@@ -33,7 +33,7 @@ def test_disabled_plugin_answers_501_and_users_keep_their_permissions(server):
 
     server.restart(plugins={"disabled": ["iam"]}, console={"enabled": True, "address": "127.0.0.1:0"})
 
-    assert server.log_lines("the console does not work")
+    assert server.log_lines("the console will not work")
     assert refusal(server.iam.list_users) == (501, "NotImplemented")
     sts = query_calls.connect(server.url, "sts", reader)
     assert refusal(sts.get_caller_identity) == (501, "NotImplemented")

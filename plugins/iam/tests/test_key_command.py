@@ -87,7 +87,7 @@ def test_secret_is_typed_without_echo(connect, name):
         (["--access-key", "new"], b"", "standard input is empty"),
         (["--access-key", "new"], b"s3cr3t-one\ns3cr3t-two\n", "must be one line"),
         (["--access-key", "new"], b"s3cr3t-\xfc\xfc", "neither UTF-8 nor UTF-16"),
-        (["--access-key", "a/b"], b"s3cr3t-one", "Signature Version 4 cannot carry"),
+        (["--access-key", "a/b"], b"s3cr3t-one", "Signature Version 4 does not allow"),
         (["--access-key", FIRST.access_key], b"s3cr3t-one", "EntityAlreadyExists"),
         (["--access-key", "new", "--secret-key", "s3cr3t-one"], b"", "can see arguments"),
         (["--access-key", "new", "--secret=s3cr3t-one"], b"", "can see arguments"),

@@ -119,7 +119,7 @@ def test_serve_refuses_a_volume_and_writes_nothing(launch, tmp_path, files, form
 
 @pytest.mark.anyio
 async def test_application_refuses_a_volume_unless_it_has_a_store(tmp_path):
-    with pytest.raises(StartFailed, match="is a data directory of MinIO"):
+    with pytest.raises(StartFailed, match="is a MinIO data directory"):
         await create_app(Settings(), data=make_volume(tmp_path / "minio")).start()
     for _ in range(2):
         app = create_app(Settings(), data=tmp_path / "both")

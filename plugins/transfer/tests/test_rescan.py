@@ -97,7 +97,7 @@ def test_rescan_of_one_bucket_leaves_the_others_alone(filled, upstream):
 def test_json_is_an_object_a_line(filled, upstream):
     upstream.put("photos", "new", b"new")
     finding, summary = map(json.loads, filled.run("rescan", "--fix", "--json").lines)
-    detail = "the store does not know this object; added"
+    detail = "the store has no record of this object; added"
     assert finding == {
         "kind": "unknown",
         "bucket": "photos",
@@ -258,7 +258,7 @@ def test_rescan_checks_rows_that_the_listing_omits(filled, upstream, monkeypatch
 def test_key_that_the_dialect_would_change_is_reported_and_not_added(filled, upstream, monkeypatch):
     monkeypatch.setattr(rescan_command, "upstream_of", with_dialect)
     upstream.put("photos", "/a", b"other")
-    assert "no request can name this key" in filled.run("rescan", "--fix").out
+    assert "no request can address this key" in filled.run("rescan", "--fix").out
     assert filled.keys("photos") == ["a", "b", "c"]
 
 

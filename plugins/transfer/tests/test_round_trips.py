@@ -280,5 +280,5 @@ def test_checksum_of_the_index_must_be_that_of_the_bytes(make_place, tmp_path):
     ran = make_place("second", backend="local").run("import", out)
     assert (ran.code, ran.lines[0]) == (
         1,
-        f"damaged photos/k: the data does not have the SHA256 {wrong}: not imported",
+        f"damaged photos/k: the data does not match the SHA256 {wrong}: not imported",
     )

@@ -74,7 +74,7 @@ async def test_import_ends_in_order_when_the_server_does(app, tree, tmp_path, ca
     loop = asyncio.get_running_loop()
     monkeypatch.setattr(engine.CommandClient, "submit", submit_and_stop)
     assert await run("import", tmp_path / "data", tree) == 2
-    assert "the writer process has ended" in capsys.readouterr().err
+    assert "the writer process has exited" in capsys.readouterr().err
     assert await run("import", tmp_path / "data", tree) == 0
     assert await run("scrub", tmp_path / "data") == 0
 

@@ -62,7 +62,7 @@ async def test_scrub_names_many_damaged_rows(findings, store, bucket, change):
 async def test_scrub_finds_wrong_count_of_references(findings, change, damage, refs, monkeypatch):
     monkeypatch.setattr("bleepstore.sqlite.row_checks.SLICE", 2)
     change(damage, is_old=True)
-    assert (await findings()).endswith(f"its count of references is {refs}, but should be 2")
+    assert (await findings()).endswith(f"its reference count is {refs}, but should be 2")
 
 
 @pytest.mark.parametrize("damage", ["counted = counted - 1", "seq = seq - 2", "gains = rtrim(gains) || '!'"])

@@ -99,11 +99,11 @@ async def test_redirect_is_not_followed(service, make_provider):
         (answer(200, {"data": {}}), "not as a transit engine"),
         (answer(200, {"data": {"plaintext": "?", "ciphertext": 1}}), "not as a transit engine"),
         (answer(200, {"data": DATA, "warnings": ["ignored: [associated_data]"]}), "ignores associated_data"),
-        (answer(200, b" " * (MAX_REPLY_BYTES + 1)), "has more than"),
+        (answer(200, b" " * (MAX_REPLY_BYTES + 1)), "is larger than"),
         (answer(500, {"errors": [f"bad\n\ttoken {TOKEN}", 1]}), "answers 500: bad token ***"),
         (answer(429, {"errors": "not a list"}), "answers 429"),
         (reset, "does not answer"),
-        (cut_off, "ended the reply"),
+        (cut_off, "ended the response"),
     ],
 )
 async def test_invalid_reply_is_key_unavailable(service, make_provider, act, message):
@@ -121,7 +121,7 @@ async def test_error_that_quotes_request_does_not_reveal_data_key(service, make_
 @pytest.mark.parametrize("act", [silent, stalled])
 async def test_call_without_answer_ends_at_timeout(service, make_provider, act):
     service.arm(act)
-    assert "takes too long" in await fault_of(make_provider(timeout=Duration(50)).describe("key"))
+    assert "timed out" in await fault_of(make_provider(timeout=Duration(50)).describe("key"))
 
 
 async def test_token_file_is_read_at_each_call(service, make_provider, tmp_path):

@@ -53,7 +53,7 @@ def test_missing_wrong_or_exposed_root_key_is_a_problem_until_it_is_restored(ser
     key = file.read_text()
     for damage, reason in (
         (file.unlink, "No such file"),
-        (lambda: file.write_text(new_key()), "is not the root key of this store"),
+        (lambda: file.write_text(new_key()), "is not this store's root key: restore the correct key"),
         (lambda: file.write_text(key[:20]), "line 1 is not a key"),
         (lambda: file.chmod(0o644), "chmod 600"),
     ):
@@ -78,7 +78,7 @@ def test_root_key_from_before_a_rotation_is_a_problem(server, file):
     file.write_text(outdated)
     with refused(500, "InternalError"):
         server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
-    assert "Restore the present root key" in wait_for_problem(server, "root-key")["remedy"]
+    assert "Restore the current root key" in wait_for_problem(server, "root-key")["remedy"]
     file.write_text(present)
     wait_until_resolved(server)
     server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
@@ -145,7 +145,10 @@ def test_missing_or_wrong_key_file_of_users_is_a_problem_until_either_remedy(sta
     with refused(403, "InvalidAccessKeyId"):
         anna.list_buckets()
     problem = wait_for_problem(server, "user-key-file")
-    assert f"{file} does not have the key of these users, who cannot sign: anna." in problem["text"]
+    assert (
+        f"{file} does not contain the key for these users, so they cannot sign requests: anna."
+        in problem["text"]
+    )
     assert is_ready(server)
     file.write_text(content)
     wait_until_resolved(server)

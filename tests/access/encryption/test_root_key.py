@@ -49,7 +49,7 @@ def test_key_create_writes_a_private_file_and_never_replaces_one(tmp_path):
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     assert "lost" in output
     assert key.strip() not in output
-    assert "exists and is not changed" in run("key", "create", file, status=2)
+    assert "exists and was not changed" in run("key", "create", file, status=2)
     assert "No such file or directory" in run("key", "create", tmp_path / "missing" / "root.key", status=2)
     assert (file.read_text(), list(tmp_path.iterdir())) == (key, [file])
 
@@ -134,7 +134,7 @@ def test_variable_of_minio_is_a_root_key(start, tmp_path):
     ("fault", "reason"),
     [
         ("missing", "No such file or directory"),
-        ("wrong", "is not the root key of this store"),
+        ("wrong", "is not this store's root key: restore the correct key"),
         ("truncated", "line 1 is not a key"),
         ("readable", "others can read"),
     ],
@@ -252,8 +252,10 @@ def test_changed_and_replayed_ciphertext_with_valid_checksums_is_never_sent(star
             server.read("vault", key)
     with pytest.raises(BotoCoreError):  # the connection is closed after the status
         server.read("vault", "late")
-    wait_for(lambda: len(server.log_lines("is not what was encrypted")) >= 4)  # logged after the close
-    assert len(server.log_lines("is not what was encrypted")) == 4
+    wait_for(
+        lambda: len(server.log_lines("does not match the data that was encrypted")) >= 4
+    )  # logged after the close
+    assert len(server.log_lines("does not match the data that was encrypted")) == 4
 
 
 @pytest.mark.full

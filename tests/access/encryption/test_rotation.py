@@ -46,13 +46,13 @@ def test_rotate_serves_new_objects_and_rekey_rewrites_old_ones(start, tmp_path):
     stored["s3", upload_in_parts(server, "vault", "s3", parts, "s3")["VersionId"]] = b"".join(parts)
     s3.delete_object(Bucket="vault", Key="kms")
     assert server.run("rekey").splitlines()[-1] == (
-        "0 versions rewritten (0 B), 7 already have the newest key, 3 stay unencrypted, "
-        "3 have keys of their clients (SSE-C)"
+        "0 versions rewritten (0 B), 7 already have the newest key, 3 stay unencrypted, 3 use "
+        "customer-provided keys (SSE-C)"
     )
     server.restart(encryption={"root_key_file": str(key_file(tmp_path / "root.key"))})
     server.s3.put_object(Bucket="vault", Key="before", Body=b"before")
     old = data_keys(server)
-    assert "wrapped with the present keys" in server.run("key", "rotate")
+    assert "wrapped with the current keys" in server.run("key", "rotate")
     server.s3.put_object(Bucket="vault", Key="after", Body=b"after")
     assert len(data_keys(server) - old) == 1
     before = versions(server)
@@ -96,8 +96,8 @@ def test_rotate_after_the_loss_of_the_root_key_needs_force_and_destroys_nothing(
     key_file(file)
     server.restart()
     for words in (("key", "rotate"), ("rekey",)):
-        assert "is not the root key of this store" in server.run(*words, status=2)
-    assert "generation 1 of SSE-S3 is not wrapped again" in server.run(
+        assert "is not this store's root key: restore the correct key" in server.run(*words, status=2)
+    assert "generation 1 of SSE-S3 was not rewrapped" in server.run(
         "key", "rotate", then=["--force"], status=1
     )
     server.s3.put_object(Bucket="vault", Key="new", Body=b"new")

@@ -103,7 +103,7 @@ async def test_missing_permission_is_reported_with_path(vault):
 
 @pytest.mark.parametrize(
     ("settings", "message"),
-    [({"token": "wrong"}, "refuses the token"), ({"mount": "absent"}, "has no transit engine at absent")],
+    [({"token": "wrong"}, "rejected the token"), ({"mount": "absent"}, "has no transit engine at absent")],
 )
 async def test_wrong_setting_is_not_an_unknown_key(vault, settings, message):
     with pytest.raises(KeyUnavailable, match=message) as caught:

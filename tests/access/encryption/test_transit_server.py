@@ -177,7 +177,7 @@ def test_server_starts_without_vault_and_recovers(filled, vault, token):
 @pytest.mark.full
 def test_server_starts_with_wrong_token_and_recovers(filled, token, tmp_path):
     (tmp_path / "token").write_text("hvs.wrong-token")
-    check_outage(filled, "refuses the token", "hvs.wrong-token")
+    check_outage(filled, "rejected the token", "hvs.wrong-token")
     (tmp_path / "token").write_text(token)
     check_recovery(filled)
 

@@ -23,8 +23,8 @@ def test_listing_without_slash_names_the_folder_and_a_command_that_runs(causes, 
     cause = causes.of(connect("s3", pair).list_objects_v2, Bucket=bucket, Prefix="uploads")
     assert cause.startswith(
         f"The user {pair.user} lacks s3:ListBucket on `arn:aws:s3:::{bucket}`, with the prefix `uploads`. "
-        f"The user {pair.user} may list `uploads/`, and asked for `uploads`. "
-        "Send the prefix `uploads/`. Check it with "
+        f"The user {pair.user} may list `uploads/`, but requested `uploads`. Send the prefix `uploads/`. "
+        "Check it with "
     )
     assert run_remedy(cause, status=1).startswith("denied: no policy")
 
@@ -47,7 +47,7 @@ def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
     pair = new_user(allow("s3:PutObject", *places), deny("s3:PutObject", f"{bucket}/in1/secret/*"))
     session = new_session(pair, allow("s3:PutObject", places[0], places[2], f"{bucket}/in3/*"))
     cause = causes.of(connect("s3", session).put_object, Bucket=bucket, Key="in2/a")
-    assert f"The session of user {pair.user} may write `other/`, and asked for `in2/a`." in cause
+    assert f"The session of user {pair.user} may write `other/`, but requested `in2/a`." in cause
     assert cause.endswith(f"Allow s3:PutObject on `arn:aws:s3:::{bucket}/in2/a` in the session policy.")
 
 
@@ -66,7 +66,7 @@ def test_listing_without_prefix_says_so(causes, connect, new_user, bucket):
     pair = new_user({**allow("s3:ListBucket", bucket), "Condition": home})
     cause = causes.of(connect("s3", pair).list_objects_v2, Bucket=bucket)
     assert ", with no prefix." in cause
-    assert f"may list `home/{pair.user}/`, and asked for the whole bucket." in cause
+    assert f"may list `home/{pair.user}/`, but requested the whole bucket." in cause
 
 
 @pytest.mark.full
@@ -87,7 +87,7 @@ def test_copy_names_its_source(causes, connect, new_user, bucket):
     for key in ("private/b", "private/absent"):
         cause = causes.of(copy, Bucket=bucket, Key="public/b", CopySource=f"{bucket}/{key}")
         assert f"lacks s3:GetObject on `arn:aws:s3:::{bucket}/{key}`, the source of the copy." in cause
-        assert f"may read `public/`, and asked for `{key}`." in cause
+        assert f"may read `public/`, but requested `{key}`." in cause
     cause = causes.of(copy, Bucket=bucket, Key="private/c", CopySource=f"{bucket}/private/b")
     for action, key in (("s3:PutObject", "private/c"), ("s3:GetObject", "private/b")):
         assert f"lacks {action} on `arn:aws:s3:::{bucket}/{key}`" in cause
@@ -112,7 +112,7 @@ def test_right_of_a_group_in_another_bucket_is_the_nearest(causes, connect, iam,
     iam.put_group_policy(GroupName=name, PolicyName="rights", PolicyDocument=rights)
     iam.add_user_to_group(GroupName=name, UserName=pair.user)
     cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="a")
-    assert f"may read all objects of the bucket `{name}`, and asked for the bucket `{bucket}`." in cause
+    assert f"may read all objects of the bucket `{name}`, but requested the bucket `{bucket}`." in cause
 
 
 @pytest.mark.full
@@ -157,7 +157,7 @@ def test_explicit_deny_gets_no_grant(causes, connect, new_user, bucket):
     pair = new_user(allow("s3:*"), deny("s3:GetObject", f"{bucket}/private/*"))
     cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="private/b")
     assert f"statement 2 of policy rights of user {pair.user} denies s3:GetObject." in cause
-    assert "No allow overrides a deny" in cause
+    assert "An allow cannot override a deny" in cause
     assert "may read" not in cause
     assert "Allow " not in cause
 
@@ -175,7 +175,7 @@ def test_other_account_and_anonymous_client_get_rights_of_the_bucket_policy(
     anonymous = causes.of_reply(httpx.get(f"{server.url}/{bucket}/a"))
     assert "The request has no signature" in anonymous
     for cause in (of_account, anonymous):
-        assert "may read `public/`, and asked for `a`." in cause
+        assert "may read `public/`, but requested `a`." in cause
         assert run_remedy(cause, status=1).startswith("denied: neither a policy")
     assert "can allow" not in causes.of(connect("s3", SECOND).get_bucket_policy, Bucket=bucket)
 
@@ -219,7 +219,7 @@ def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_use
     assert causes.of_reply(httpx.get(link)).startswith("The link expired at ")
     form = s3.generate_presigned_post(name, "k")
     reply = httpx.post(form["url"], data={**form["fields"], "acl": "private"}, files={"file": b""})
-    assert "fields that its policy does not name" in causes.of_reply(reply)
+    assert "fields that its policy does not list" in causes.of_reply(reply)
 
 
 @pytest.mark.full
@@ -227,7 +227,7 @@ def test_retention_names_the_remedy_of_its_mode(causes, connect, new_user, s3, n
     s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
     delete = connect("s3", new_user(allow("s3:DeleteObjectVersion"))).delete_object
     for mode, bypass, remedy in (
-        ("COMPLIANCE", True, "No right bypasses it"),
+        ("COMPLIANCE", True, "No permission bypasses it"),
         ("GOVERNANCE", False, "send x-amz-bypass-governance-retention: true"),
         ("GOVERNANCE", True, f"Allow s3:BypassGovernanceRetention on `arn:aws:s3:::{name}/k`"),
     ):
@@ -281,7 +281,7 @@ def test_denied_key_of_a_batch_delete_is_named(causes, connect, new_user, bucket
     reply = client.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a"}, {"Key": "private/b"}]})
     cause = causes.record(reply["ResponseMetadata"]["RequestId"])["cause"]
     assert f"lacks s3:DeleteObject on `arn:aws:s3:::{bucket}/a`." in cause
-    assert "may delete `private/`, and asked for `a`." in cause
+    assert "may delete `private/`, but requested `a`." in cause
 
 
 @pytest.mark.full
@@ -296,7 +296,7 @@ def test_dialect_of_minio_has_causes(tmp_path):
         client = server.client(KeyPair("app", key["AccessKeyId"], key["SecretAccessKey"]))
         cause = causes.of(client.put_object, Bucket=bucket, Key="out/a", Tagging="a=b")
         assert "lacks s3:PutObject on" in cause
-        assert "may write `in/`, and asked for `out/a`." in cause
+        assert "may write `in/`, but requested `out/a`." in cause
         assert "lacks s3:ListAllMyBuckets" in causes.of(client.list_buckets)
     finally:
         server.kill()

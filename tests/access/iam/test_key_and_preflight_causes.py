@@ -67,7 +67,7 @@ def test_expired_key_is_named_with_its_user(server, causes, connect, new_user):
     call = connect("sts", pair).get_caller_identity
     wait_for(lambda: outcome(call), "the key does not expire")
     cause = causes.of(call)
-    assert f"of user {pair.user} has expired at " in cause
+    assert f"of user {pair.user} expired at " in cause
     run_remedy(cause)
 
 
@@ -90,8 +90,8 @@ def test_preflight_names_what_no_rule_allows(server, causes, s3, bucket):
     ]
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": rules})
     assert cause_for("http://app.example", "PUT").startswith(
-        "No CORS rule of the bucket allows the origin `http://app.example`. "
-        f"The nearest, rule 2, allows `{app}`."
+        "No CORS rule on the bucket allows the origin `http://app.example`. The closest match, rule 2, "
+        f"allows `{app}`."
     )
     assert "Add DELETE to AllowedMethods" in cause_for(app, "DELETE")
     cause = cause_for(app, "PUT", "Content-Type, X-Amz-Acl")

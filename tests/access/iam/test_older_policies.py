@@ -75,7 +75,8 @@ def test_older_policies_apply_to_the_users_that_exist_at_the_upgrade(server):
     make_older(server)
     server.start()
     assert (
-        f"bucket gone: its policy names the user '{gone_arn}', who does not exist" in server.log.read_text()
+        f"bucket gone: its policy refers to the user '{gone_arn}', who does not exist"
+        in server.log.read_text()
     )
 
     iam = connect(server, "iam", first)

@@ -286,7 +286,7 @@ def test_other_keys_cannot_create_the_bucket_minio(server, place):
 
 
 def test_only_own_key_of_the_first_account_creates_the_bucket_minio(server):
-    assert server.log_lines(f"{SECOND.access_key}/minio is not created")
+    assert server.log_lines(f"{SECOND.access_key}/minio was not created")
     assert not may_create_minio(server, request_session(server.url, FIRST))
     assert not is_explained_as_allowed(server, add_user(server, EVERYTHING)[0], "s3:CreateBucket", "minio")
     assert may_create_minio(server, FIRST, everywhere=True)
@@ -297,7 +297,7 @@ def test_only_own_key_of_the_first_account_creates_the_bucket_minio(server):
 
 
 def test_no_key_creates_the_bucket_minio_in_the_dialect(in_dialect):
-    assert in_dialect.log_lines("minio is not created")
+    assert in_dialect.log_lines("minio was not created")
     assert not may_create_minio(in_dialect, FIRST, everywhere=True)
     assert is_live(in_dialect)
 

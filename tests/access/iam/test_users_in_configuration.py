@@ -134,12 +134,12 @@ def test_removed_right_is_removed_and_right_from_iam_stays(store, granted):
     assert store.put(APP) == ""
     store.start(entry(), **more)
     assert (store.put(APP), store.list(APP)) == (DENIED, "")
-    assert "user app: the configuration gives it no rights" in store.log
+    assert "user app: the configuration grants it no permissions" in store.log
 
 
 def test_changed_managed_policy_gets_a_new_version_and_removed_one_is_logged(store):
     store.start(entry(rights=["some", "read-only:logs"]), policies={"some": allow("s3:PutObject")})
-    assert "user app: has rights in the bucket logs, which does not exist" in store.log
+    assert "user app: has permissions for the bucket logs, which does not exist" in store.log
     store.start(entry(rights=["some"]), policies={"some": allow("s3:ListBucket")})
     assert (store.put(APP), store.list(APP)) == (DENIED, "")
     assert store.client("iam").list_policies(Scope="Local")["Policies"][0]["DefaultVersionId"] == "v2"

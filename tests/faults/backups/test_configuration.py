@@ -37,7 +37,9 @@ def test_missing_backend_fails_config_check_and_backup_but_no_other_command(stor
 @pytest.mark.ci
 def test_rotation_warns_if_the_root_key_encrypts_the_backups(store):
     root = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(store.key)}
-    assert "has a root key of the store" in store.run("key", "rotate", store.data, environ=root)
+    assert "contains one of the store's root keys. If you remove this key after a" in store.run(
+        "key", "rotate", store.data, environ=root
+    )
 
 
 @pytest.mark.system

@@ -82,7 +82,7 @@ def test_target_is_not_taken_for_a_plain_backup(store):
         ("export", store.target, "out"),
     ):
         for key in ((), ("--key-file", store.key)):
-            assert f"name it as {store.url}" in run(*words, *key, status=2)
+            assert f"specify it as {store.url}" in run(*words, *key, status=2)
     assert "three slashes" in run("backup", store.data, f"file:{store.target}", status=2)
     assert files_in(store.target) == before
 

@@ -83,7 +83,7 @@ def test_idle_store_needs_no_process_until_the_target_is_due_for_a_look(store):
         problem = wait_for_problem(server, "backup-failed")
         assert (seq_of(server), runs_of(server)[-1].number, store.target.exists()) == (seq, run.number, False)
         assert runs_of(server, "failed")[0].began - runs_of(server)[-1].finished >= 10_000
-        assert "The newest backup there is of" in problem["text"]
+        assert "The newest backup there is from" in problem["text"]
         (store.folder / "unmounted").rename(store.target)
         wait_until_resolved(server)
 
@@ -124,7 +124,7 @@ def test_failure_has_a_remedy_that_runs_as_printed(store, fault):
 def test_removed_or_changed_target_leaves_no_problem(store):
     unusable = section_of(store) | {"to": f"file://{store.key}/below"}
     with backing_up(store, settings={"backup": unusable}) as server:
-        assert "no backup there yet" in wait_for_problem(server, "backup-failed")["text"]
+        assert "not made a backup there yet" in wait_for_problem(server, "backup-failed")["text"]
         server.restart(backup={})
         assert (problems(server), "target" in status(server)["protection"]) == ([], False)
         server.restart(backup=section_of(store))
@@ -199,7 +199,7 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
     (path,) = store.data.glob("status/backup.*.json")
     path.write_text(json.dumps(json.loads(path.read_text()) | {"copy_time": 9000}))
     with backing_up(store) as server:
-        assert "every 3 min, not 1 s: a copy of the database takes long" in status_command(server).stdout
+        assert "every 3 min, not 1 s: copying the database is slow" in status_command(server).stdout
         wait_for(lambda: " minute" in task_state(server), lambda: task_state(server))
 
 

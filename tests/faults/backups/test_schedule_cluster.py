@@ -55,7 +55,7 @@ def test_one_node_saves_the_files_of_all_and_another_takes_over(tmp_path):
 def test_folder_that_each_node_has_for_itself_is_a_problem(tmp_path):
     store = SavedStore(tmp_path / "store", url="file:///proc/self/cwd/target")
     with running(tmp_path, None, backup=section_of(store, "1h"), prelude=OWN_FOLDER % str(tmp_path)) as nodes:
-        assert "is another folder on" in wait_for_problem(nodes[2], "backup-not-shared")["text"]
+        assert "is a different folder on" in wait_for_problem(nodes[2], "backup-not-shared")["text"]
 
 
 def test_node_of_release_0_4_shows_backups_and_failures(tmp_path):

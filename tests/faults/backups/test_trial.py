@@ -65,7 +65,7 @@ def started_trial(server):
     )
     assert SENDERS.isdisjoint(tasks())
     assert (status(server)["trial"], status(server)["problems"]) == (True, [])
-    assert server.log_lines("this store is a trial")
+    assert server.log_lines("this store is a test restore")
     wait_for(lambda: server.log_lines("  trial  "))
     return server
 
@@ -75,7 +75,7 @@ def expire_all(server, bucket):
 
 
 def refused(request, **arguments):
-    with pytest.raises(ClientError, match="is a trial"):
+    with pytest.raises(ClientError, match="is a test restore"):
         request(**arguments)
 
 
@@ -143,7 +143,7 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
     refused(trial.s3.abort_multipart_upload, **upload)
     refused(trial.s3.create_bucket, Bucket="other")
     write(tmp_path / "tree" / "docs" / "new")
-    assert "is a trial" in run("import", trial.data, tmp_path / "tree", status=2)
+    assert "is a test restore" in run("import", trial.data, tmp_path / "tree", status=2)
     run("rescan", trial.data, "--fix")
     assert state_of(share) == before
 
@@ -182,7 +182,9 @@ def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
     refused(trial.s3.upload_part, **upload, PartNumber=2, Body=b"part")
     refused(trial.s3.create_multipart_upload, Bucket=bucket, Key="other")
     trial.s3.abort_multipart_upload(**upload)
-    assert "is a trial" in trial.run("import", then=[write(tmp_path / "t" / "b" / "f").parents[1]], status=2)
+    assert "is a test restore" in trial.run(
+        "import", then=[write(tmp_path / "t" / "b" / "f").parents[1]], status=2
+    )
     trial.stop()
     cloud.stop()
     assert cloud.log_lines("GetObject")
@@ -212,13 +214,13 @@ def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
         trial.prelude = FAST
         trial.run("restore", then=[backup["to"], "--trial"])
         started_trial(trial).s3.put_object(Bucket=bucket, Key="new", Body=b"2")
-        assert status_command(trial).stdout.startswith("This store is a trial")
+        assert status_command(trial).stdout.startswith("This store is a test restore")
         refused(trial.s3.put_bucket_notification_configuration, **rules)
-        assert "is a trial" in ask(trial, "events", "test", "hook", status=1)
-        assert "is a trial" in ask(trial, "alerts", "test", status=2)
+        assert "is a test restore" in ask(trial, "events", "test", "hook", status=1)
+        assert "is a test restore" in ask(trial, "alerts", "test", status=2)
         for words in ([], ["--take-over"], [tmp_path / "plain"]):
-            assert "is a trial" in trial.run("backup", then=words, status=2)
-        assert "is a trial" in trial.run("backups", "remove", then=["1", "--yes"], status=2)
+            assert "is a test restore" in trial.run("backup", then=words, status=2)
+        assert "is a test restore" in trial.run("backups", "remove", then=["1", "--yes"], status=2)
         assert (trial.keys(bucket), trial.rows("SELECT * FROM events")) == (["new", "waiting"], [])
         assert (trial.stop(), receiver.messages, receiver.heartbeats) == (0, [], [])
     assert (consumer.arrived(), state_of(place)) == (set(), before)
@@ -245,6 +247,6 @@ def test_trial_refuses_a_cluster_and_the_objects_of_its_original(new_server, tmp
     assert state_of(objects) == before
 
     trial.settings = {"metadata": {"engine": "raft"}, "cluster": {"bind_addr": "127.0.0.1:9001"}}
-    assert "joins no cluster" in trial.run("serve", then=["--port", "0"], status=2)
+    assert "cannot join a cluster" in trial.run("serve", then=["--port", "0"], status=2)
     shutil.move(original.data / "metadata.db", tmp_path)
     assert "real store" in original.run("restore", then=[*backup, "--trial"], status=2)

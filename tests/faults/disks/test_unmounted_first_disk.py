@@ -34,7 +34,7 @@ def fstab(point: Path, kind: str = "ext4") -> str:
 def check_refused(disk: Path, *arguments: object, **variables: str) -> None:
     done = run_command(*arguments, prelude=fstab(disk), env={**environment(), **variables})
     assert done.returncode == 2, done.stderr
-    assert f"names a disk for {disk}, {REFUSAL}" in done.stderr
+    assert f"lists a disk for {disk}, {REFUSAL}" in done.stderr
     assert not list(disk.iterdir())
 
 

@@ -187,7 +187,7 @@ def test_start_without_shared_mmap_names_a_remedy_that_works(simulate, tmp_path)
     drive = simulate("no-mmap")
     output = refused_start(drive, drive.server())
     assert "metadata.db-readers" in output
-    assert "has no shared mmap, which the database needs: set metadata.sqlite.path" in output
+    assert "does not support shared mmap, which the database needs: set metadata.sqlite.path" in output
 
     def places(name):
         database = {"sqlite": {"path": str(tmp_path / name / "metadata.db")}}

@@ -45,7 +45,7 @@ def test_store_with_all_features_reads_the_same_after_salvage(tmp_path: Path) ->
     zero_page(damaged / "metadata.db", 1)
     done = run_command("salvage", damaged, store.folder / "data")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "Unfinished batch jobs wait for a confirmation" in done.stdout
+    assert "Unfinished batch jobs need confirmation" in done.stdout
     with store.with_failing_targets():
         facts = stored_facts(store.server, store.manifest)
     recorded = {name: value for name, value in store.manifest["state"].items() if name != "jobs"}

@@ -141,7 +141,7 @@ def test_damaged_rows_without_backup_are_named_and_not_kept(
     assert salvage.found("lost", "the setting configuration is lost")
     assert salvage.found("lost", "the older version or delete marker")
     assert sum(active_keys(salvage.rows).values()) < sum(active_keys(salvage.before).values())
-    (held,) = salvage.found("changed", "it has a legal hold now")
+    (held,) = salvage.found("changed", "it now has a legal hold")
     assert any(lock["hold"] for lock in salvage.rows["locks"] if lock["key"] == held["key"].encode())
     assert not salvage.unexpected()
     assert_checksummed_and_clean(salvage)

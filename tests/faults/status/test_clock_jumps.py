@@ -58,7 +58,7 @@ def test_start_with_a_wrong_clock_deletes_nothing_until_the_remedy_is_run(tmp_pa
         status = " ".join(ahead("status", "--endpoint", server.url).split())
         assert "Expiry is paused" in status
         (remedy,) = re.findall(r"bleepstore (admin confirm-clock[^`]*)`", status)
-        assert "Expiry continues" in ahead(*shlex.split(remedy))
+        assert "Expiry has resumed" in ahead(*shlex.split(remedy))
         wait_for(lambda: left(server) == (0, 0))
         assert "Expiry is paused" not in ahead("status", "--endpoint", server.url)
     finally:

@@ -242,7 +242,7 @@ def test_damaged_unwrapped_key_is_not_wrapped_and_encrypts_nothing(new_store, ha
     store = new_store()
     wait_for_problem(store.start(), "damaged-key")
     store.s3.put_object(Bucket="bucket", Key="later", Body=b"later")
-    assert "is not wrapped again" in store.with_key("key", "rotate", store.data, status=1)
+    assert "was not rewrapped" in store.with_key("key", "rotate", store.data, status=1)
     store.back_up(status=1)
     assert forms(store.folder)[:1] == good
     run("restore", store.data, store.folder, "--missing")

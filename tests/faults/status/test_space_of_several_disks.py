@@ -73,7 +73,7 @@ async def test_disks_are_full_only_if_each_is(free, kind):
 
 async def test_text_says_that_the_space_of_a_missing_disk_is_left_out():
     listed = await problems(SSD, FULL, DiskStatus(path="/large", fault="is not mounted"))
-    assert "without the free space of missing" in listed["disk-full:objects"].text
+    assert "not counting missing" in listed["disk-full:objects"].text
 
 
 @pytest.mark.parametrize("metadata", [FULL, SSD])

@@ -41,7 +41,7 @@ def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
 
     server.restart(plugins=DISABLED)
     problem = wait_for_problem(server, "disabled-feature")
-    assert f"jobs that have not ended: {kept}, {cancelled}. They do not run." in problem["text"]
+    assert f"unfinished jobs: {kept}, {cancelled}. They do not run." in problem["text"]
     assert "bleepstore batch cancel" in problem["remedy"]
     assert [job["JobId"] for job in server.jobs.control.list_jobs(AccountId=ACCOUNT)["Jobs"]] == [
         cancelled,

@@ -59,7 +59,10 @@ def test_dialect_cannot_be_changed(tmp_path):
 @pytest.mark.parametrize("setting", ["dialect", "new_store_dialect"])
 def test_unknown_name_creates_no_store(tmp_path, setting):
     message = refusal(tmp_path, server={setting: "MinIO"})
-    assert f"server.{setting} is 'MinIO', but no plugin has this dialect; the names are aws, minio" in message
+    assert (
+        f"server.{setting} is 'MinIO', but no plugin provides this dialect; valid names are aws, minio"
+        in message
+    )
     assert not (tmp_path / "data/metadata.db").exists()
 
 

@@ -17,7 +17,7 @@ from tests.support.wire.sigv4_by_hand import Signer
 AUTH = AuthSettings(access_key="first", secret_key=Secret("first-secret"))
 INVENTED, FIRST = Signer("testing", "testing"), Signer("first", "first-secret")
 LENIENT = {"for_tests": True, "lenient": True}
-NOT_LOOPBACK = "a lenient server accepts any keys, so it must listen on a loopback address"
+NOT_LOOPBACK = "a lenient server accepts any credentials, so it must listen on a loopback address"
 
 
 def app_with(directory, console="", **server):

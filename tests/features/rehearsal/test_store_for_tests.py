@@ -103,10 +103,10 @@ def test_restored_backup_has_the_mark_of_its_origin(tmp_path, is_marked):
 @pytest.mark.parametrize(
     ("configuration", "message"),
     [
-        ("server: {workers: 2}", "server.workers: a server with --for-tests has one worker"),
-        (CLUSTER, "this is a node of a cluster"),
+        ("server: {workers: 2}", "server.workers: a server with --for-tests can have only one worker"),
+        (CLUSTER, "this is a cluster node"),
         (GATEWAY, "this is a gateway to aws"),
-        ("plugins: {disabled: [rehearsal]}", "plugins.disabled has rehearsal"),
+        ("plugins: {disabled: [rehearsal]}", "plugins.disabled lists rehearsal"),
     ],
 )
 def test_option_is_refused_with_settings_that_rule_it_out(tmp_path, configuration, message):
@@ -128,5 +128,5 @@ async def test_second_worker_of_an_asgi_server_is_refused(tmp_path, monkeypatch)
     monkeypatch.setenv(directory_locks.TOKEN, directory_locks.new_token())
     settings = replace(Settings(), server=ServerSettings(for_tests=True))
     async with create_app(settings, data=tmp_path).lifespan():
-        with pytest.raises(StartFailed, match="needs one process"):
+        with pytest.raises(StartFailed, match="needs a single process"):
             await create_app(settings, data=tmp_path).start()

@@ -93,7 +93,7 @@ def test_proxy_of_the_environment_is_used_and_its_password_is_not_logged(copy, b
         far = target(copy.url, bucket, proxy="environment")
         source = source_for(far, http_proxy=wrong, no_proxy="")
         source.s3.put_object(Bucket=bucket, Key="a", Body=content(300 * KIB))
-        wait_for(lambda: "refuses the user name or password" in states(source)[0][1])
+        wait_for(lambda: "rejected the user name or password" in states(source)[0][1])
         assert status(source.s3, bucket, "a") == "PENDING"
         log = source.log.read_text()
         set_targets(source, far={**far, "proxy": proxy.url})

@@ -151,7 +151,7 @@ def test_rotate_names_a_node_of_an_earlier_release_and_goes_on(tmp_path):
         add_key(new)
         copy_key(new, old, other)
         output = Command(new, "key", "rotate").finish()
-        assert f"cannot be asked; they need the new root key: {name_of(old)}\n" in output
+        assert f"cannot be checked; they need the new root key: {name_of(old)}\n" in output
         check_reads_and_writes(nodes)
 
 

@@ -53,24 +53,24 @@ REFUSED = {
         {"storage": {"backend": "azure", "azure": {"container": "upstream"}}},
         "storage.azure: set account",
     ),
-    "folder without scans": ({"storage": FOLDER, "plugins": {"disabled": ["upkeep"]}}, "has upkeep"),
+    "folder without scans": ({"storage": FOLDER, "plugins": {"disabled": ["upkeep"]}}, "lists upkeep"),
     "folder with another bucket": (
         {"storage": {**FOLDER, "files": {"path": "share", "as_bucket": "share"}}, "buckets": ["other"]},
         "makes the folder the only bucket",
     ),
-    "dialect": ({"server": {"dialect": "ceph"}}, "no plugin has this dialect"),
+    "dialect": ({"server": {"dialect": "ceph"}}, "no plugin provides this dialect"),
 }
 WARNED = {
     "default keys": (
         {"auth": {"access_key": "bleepstore", "secret_key": "bleepstore-secret"}},
-        "the configured keys are the public defaults",
+        "the configured credentials are the public defaults",
     ),
     "root key": ({"storage": FOLDER, "encryption": {"root_key": ROOT_KEY}}, "the root key is not used"),
     "scrub": ({"storage": FOLDER, "upkeep": {"scrub_days": 7}}, "upkeep.scrub_days has no effect"),
     "short days": ({"lifecycle": {"day": "1m"}}, "lifecycle.day is 1m"),
     "user without rights": (
         {"users": [{"access_key": "app", "secret_key": "secret-of-app"}]},
-        "user app: the configuration gives it no rights",
+        "user app: the configuration grants it no permissions",
     ),
 }
 
@@ -109,7 +109,7 @@ def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
 @pytest.mark.parametrize(
     ("sections", "message"),
     [
-        ({"server": {"port": 9100}, "console": {"address": ":9100"}}, "because the S3 API has port 9100"),
+        ({"server": {"port": 9100}, "console": {"address": ":9100"}}, "because the S3 API uses port 9100"),
         (node({"console": {"address": ":9102"}}), "without the console, because the cluster needs port 9102"),
         (node(peers=["0.0.0.0:9100"]), "0.0.0.0:9100 does not name a machine"),
         (node(peers=[":9100"]), ":9100 does not name a machine"),

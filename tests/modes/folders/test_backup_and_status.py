@@ -47,7 +47,7 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     assert (status["folder"]["path"], status["folder"]["read_only"]) == (str(share), False)
     assert status["folder"]["disk_bytes"] == shutil.disk_usage(share).total
     shown = " ".join(run("status", server.data, environ={"COLUMNS": "300"}).split())
-    assert "but the files of its folder need a backup by another program" in shown
+    assert "but the files in its folder must be backed up by another program" in shown
     assert f"folder {share}, writable" in shown
 
 

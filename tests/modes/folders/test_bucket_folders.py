@@ -99,7 +99,7 @@ def test_configured_bucket_gets_folder(own_server):
 @pytest.mark.full
 @pytest.mark.parametrize(
     ("name", "read_only", "cause"),
-    [("photos", True, "served read-only"), (f"{SECOND.access_key}/photos", False, "only the first account")],
+    [("photos", True, "served read-only"), (f"{SECOND.access_key}/photos", False, "only the root account")],
 )
 def test_configured_bucket_that_cannot_have_folder_stops_start(own_server, name, read_only, cause):
     configured = own_server(read_only=read_only, settings={"buckets": [name]})

@@ -65,11 +65,11 @@ def test_folder_that_is_not_mounted_gets_503_and_one_log_line(server, folder):
             assert Wire(server).ask("HEAD", f"/{bucket}/{key}").status == 503
             for method, body in (("GET", None), ("PUT", b"new"), ("DELETE", None)):
                 status, _, text = refusal(server, method, f"/{bucket}/{key}", body)
-                assert (status, "not to be mounted" in text) == (503, True)
+                assert (status, "not appear to be mounted" in text) == (503, True)
         assert Wire(server).ask("HEAD", f"/{bucket}").status == 503
         for method, name in (("DELETE", bucket), ("PUT", "new-bucket")):
             assert refusal(server, method, f"/{name}")[0] == 503
-        with pytest.raises(ClientError, match="not to be mounted"):
+        with pytest.raises(ClientError, match="not appear to be mounted"):
             server.s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a"}]})
     finally:
         share.rmdir()

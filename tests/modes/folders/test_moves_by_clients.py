@@ -12,7 +12,7 @@ from tests.support.accounts import FIRST, Account
 from tests.support.iam_policies import allow, deny, policy
 
 YEAR_2009 = 1_240_000_000
-AT_ONCE = 'rule "old" would delete a/pay.txt at once'
+AT_ONCE = 'rule "old" would delete a/pay.txt immediately'
 
 
 def facts(path):
@@ -110,7 +110,7 @@ def test_undo_warns_of_a_rule_at_the_old_place(server, console, folder, private)
     page = console.post(f"/buckets/{folder.name}/moves", action="rename", folder="a/", name="b")
     expire(server, folder, Filter={"Prefix": "a/"})
     page = console.press(page, "undo")
-    assert ("b/pay.txt at once" in page, (folder / "b/pay.txt").exists()) == (True, True)
+    assert ("b/pay.txt immediately" in page, (folder / "b/pay.txt").exists()) == (True, True)
     assert "Undid the rename" in console.press(page, "run", existing="continue")
 
 
@@ -129,7 +129,7 @@ def test_mv_renames_nothing_that_would_expire_without_a_confirmation(server, mv,
     [
         ({"Status": "Disabled"}, ""),
         ({"Filter": {"And": {"Prefix": "trash/", "ObjectSizeGreaterThan": 100}}}, ""),
-        ({"Filter": {"And": {"Prefix": "trash/", "ObjectSizeLessThan": 100}}}, "at once"),
+        ({"Filter": {"And": {"Prefix": "trash/", "ObjectSizeLessThan": 100}}}, "immediately"),
         ({"Filter": {"And": {"Prefix": "trash/", "Tags": [{"Key": "a", "Value": "b"}]}}}, ""),
         ({"Expiration": {"Date": "2099-01-01T00:00:00Z"}}, "at 2099-01-01"),
         ({"Expiration": {"Date": "2099-01-01T00:00:00Z"}, "Filter": {}}, ""),

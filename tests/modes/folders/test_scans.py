@@ -170,7 +170,7 @@ def test_unusable_names_are_listed_with_their_causes_and_are_no_problem(server, 
     assert not problems(server)
     for output in (status_command(server).stdout, server.run("rescan", status=1), server.log.read_text()):
         assert "README: it is in no bucket" in output
-        assert "a bucket name has" in output
+        assert "a bucket name must have" in output
         assert f"{folder.name}/link: it is a symbolic link" in output
         assert "cloud" not in output
 
@@ -205,7 +205,7 @@ def test_import_and_rescan_work_without_a_server(own_server):
     (folder / "removed").unlink()
     write(folder / "added")
     assert "1 imported" in server.run("import")
-    assert "removed: missing in the folder" in server.run("rescan", then=("--fix",), status=1)
+    assert "removed: missing from the folder" in server.run("rescan", then=("--fix",), status=1)
     assert "1 object, 0.0 MiB read: clean" in server.run("rescan", then=("--verify",))
 
 

@@ -104,7 +104,7 @@ def test_application_of_a_cluster_is_refused(tmp_path):
 @pytest.mark.parametrize("path", [r"C:\temp\new", r"C:\Projects"])
 def test_backslashes_that_yaml_reads_as_escapes_are_refused(refused, path):
     Path("bleepstore.yaml").write_text(f'data_dir: "{path}"')
-    refused("config check", "paths with control characters: write a path with backslashes in single quotes")
+    refused("config check", "paths with control characters: put a path with backslashes in single quotes")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

@@ -116,7 +116,7 @@ def test_kit_and_other_tests_pass_in_auto_mode_of_pytest_asyncio(with_asyncio, t
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (("scrub",), "does not declare the capability scrub"),
+        (("scrub",), "does not declare the scrub capability"),
         (("backup", "copy"), "shelf cannot be backed up"),
     ],
 )

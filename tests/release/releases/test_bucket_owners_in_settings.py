@@ -122,7 +122,7 @@ def test_bucket_of_earlier_release_works_until_it_is_deleted(server, far, tmp_pa
     create_site(start_release().client(SECOND))
     for _ in range(2):
         server.restart(buckets=[f"{NAME}:public-read"])
-        wait_for(lambda: warned(server, "older than the upgrade") == SETTINGS)
+        wait_for(lambda: warned(server, "predates the upgrade") == SETTINGS)
         assert_accepted(server, server.client(SECOND))
     assert server.s3.get_bucket_policy(Bucket=NAME)
 

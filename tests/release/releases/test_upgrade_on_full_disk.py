@@ -66,7 +66,7 @@ async def test_full_store_deletes_objects_and_gets_checksums_at_the_next_start(
         take_room(patch)
         await engine.start()
     try:
-        assert "the disk is full, so rows get no checksums" in caplog.text
+        assert "the disk is full, so row checksums are not added" in caplog.text
         for number, (name, key) in enumerate(
             ask(database, lambda db: db.execute(PLAIN_OBJECTS).fetchmany(20))
         ):

@@ -45,7 +45,9 @@ PREFIX = "/_bleepstore/v1"
 MAX_BODY_BYTES = 64 * 1024
 UNKNOWN = "Unknown"
 """Name of calls that do not exist, for authorization: only users who may make every call learn that."""
-UNSIGNED = "Sign the request as an administrator: by Signature Version 4, for the service s3."
+UNSIGNED = (
+    "Sign the request with an administrator's credentials, using Signature Version 4 and the service s3."
+)
 
 log = logging.getLogger("bleepstore.admin")
 
@@ -159,7 +161,7 @@ class AdminApi(Service):
             raise AdminError("AccessDenied", UNSIGNED)
         if row is not None and row.for_everybody:
             return None
-        text = f"{x.operation.permission.action} is for administrators."
+        text = f"{x.operation.permission.action} is restricted to administrators."
         if not x.identity.account.is_administrator:
             raise AdminError("AccessDenied", text)
         if x.identity.user is not None:
@@ -178,7 +180,7 @@ def admin_error(fault: Exception, x: Exchange) -> S3Error:
     if isinstance(fault, Refused):
         return AdminError("Conflict", f"{AdminError.codes['Conflict'][1]} ({fault.reason.value})")
     if isinstance(fault, MetadataBusy | MetadataUnavailable | MetadataFull | StorageFault):
-        log.warning("%s is refused, request %s: %s", x.operation.name, x.request_id, fault)
+        log.warning("%s was refused, request %s: %s", x.operation.name, x.request_id, fault)
         if isinstance(fault, MetadataFull):
             return AdminError("InsufficientStorage")
         code = "InternalError" if isinstance(fault, MetadataDamaged) else "ServiceUnavailable"
@@ -207,14 +209,14 @@ def _refuse_removed_parts(services: Services) -> None:
 def _not_found(methods: list[str]) -> AdminError:
     if not methods:
         return AdminError("NoSuchCall")
-    return AdminError("MethodNotAllowed", f"This path takes {' and '.join(methods)}.")
+    return AdminError("MethodNotAllowed", f"This path accepts {' and '.join(methods)}.")
 
 
 def _parameters(x: Exchange, row: CallSpec) -> Mapping[str, str]:
     """The query without the signature. Raises AdminError InvalidArgument for unknown parameters."""
     given = {name: value for name, value in x.query.items() if not name.lower().startswith("x-amz-")}
     if unknown := sorted(given.keys() - set(row.query)):
-        takes = f"it takes {', '.join(row.query)}" if row.query else "it takes none"
+        takes = f"it accepts {', '.join(row.query)}" if row.query else "it accepts none"
         raise AdminError("InvalidArgument", f"{row.name} has no parameter {unknown[0][:100]!r}: {takes}.")
     return given
 
@@ -229,7 +231,7 @@ def _members(body: bytes, row: CallSpec) -> Json:
         content = None
     names = (*row.content, *row.optional)
     if row.optional and isinstance(content, dict) and (unknown := sorted(content.keys() - set(names))):
-        message = f"{row.name} has no member {unknown[0][:100]!r}: it takes {', '.join(names)}."
+        message = f"{row.name} has no field {unknown[0][:100]!r}: it accepts {', '.join(names)}."
         raise AdminError("InvalidRequest", message)
     if not isinstance(content, dict) or not set(row.content) <= content.keys() <= set(names):
         wanted = "a JSON object" if names else "empty"

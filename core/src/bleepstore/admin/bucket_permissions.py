@@ -23,7 +23,7 @@ CREATE_SNAPSHOT = Permission(action="bleepstore:CreateSnapshot", right=AclRight.
 DELETE_SNAPSHOT = Permission(action=SNAPSHOT_REMOVAL, right=AclRight.OWNER, on=Scope.BUCKET)
 READ_SNAPSHOT = Permission(action="bleepstore:ReadSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
 SNAPSHOT_PERMISSIONS = (CREATE_SNAPSHOT, DELETE_SNAPSHOT, READ_SNAPSHOT)
-UNSIGNED = "Sign the request by Signature Version 4, for the service s3."
+UNSIGNED = "Sign the request using Signature Version 4 and the service s3."
 _REQUESTER_PAYS = "requester-pays"
 
 
@@ -97,7 +97,7 @@ async def authorize_snapshots(
     x.refusal = reason
     message = refusal_message(x.identity, reason)
     if cause and permission is not None:
-        message = f"{cause} That needs {permission.action}. {message or ''}".strip()
+        message = f"{cause} That requires {permission.action}. {message or ''}".strip()
     error = S3Error("AccessDenied", message)
     error.add_note(reason)
     raise error

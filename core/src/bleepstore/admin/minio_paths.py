@@ -24,9 +24,9 @@ def name_refusal(services: Services, name: str, *, is_first_account: bool) -> st
     """
     if name != MINIO_BUCKET:
         return None
-    reason = "a bucket named minio would replace /minio/health/live and the other paths of MinIO"
+    reason = "a bucket named minio would replace /minio/health/live and MinIO's other paths"
     if services.dialect is not None and services.dialect.name == "minio":
-        return f"{reason}, so a store with the dialect minio cannot get one"
+        return f"{reason}, so it cannot be created in a store with the minio dialect"
     return None if is_first_account else f"{reason}, so only the root credentials can create it"
 
 

@@ -40,11 +40,11 @@ USERS_TIMEOUT = 15.0
 because a cluster with an older node cannot create them."""
 SILENT = "the storage does not answer"
 REASONS: Sequence[tuple[type[StorageFault], str]] = (
-    (AccessRefused, "the storage refuses this server's access"),
+    (AccessRefused, "the storage denies this server access"),
     (OutOfSpace, "the storage is full"),
     (StoreMismatch, "the storage does not hold this store"),
     (Unavailable, SILENT),
-    (StorageFault, "the storage fails"),
+    (StorageFault, "the storage is failing"),
 )
 """Replies to probes by kind of fault. Anyone can send a probe, so the details are only in the log."""
 
@@ -103,16 +103,16 @@ class Readiness:
         except MetadataUnavailable as error:
             return str(error)
         if await self._waits_for_users():
-            return "the users of the configuration are not created yet"
+            return "the configured users have not been created yet"
         if self._scans is not None and not await self._scans.has_first_ended(PROBE_TIMEOUT):
-            return "the first scan of the files has not ended"
+            return "the first scan of the files has not finished"
         fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:
             return fault
         if fault is not None:
             monitor.suspect_storage()
         elif self._metadata.replicated and (kinds := monitor.worse_than_others()):
-            return f"this node fails requests that other nodes serve: {', '.join(kinds)}"
+            return f"this node is failing requests that other nodes serve: {', '.join(kinds)}"
         return fault
 
     async def _waits_for_users(self) -> bool:
@@ -144,7 +144,7 @@ class StorageProbe:
             is_old = self._fault is None and monotonic() - self._answered >= OLD_SECONDS
             await asyncio.wait((self._running,), timeout=PROBE_TIMEOUT + (SILENCE_TIMEOUT if is_old else 0))
         if self._running is not None and monotonic() - self._begun >= SILENCE_TIMEOUT:
-            self._note(SILENT, "no answer yet")
+            self._note(SILENT, "no response yet")
         return self._fault
 
     async def _ask(self) -> None:
@@ -153,7 +153,7 @@ class StorageProbe:
         except StorageFault as fault:
             self._note(next(text for kind, text in REASONS if isinstance(fault, kind)), str(fault))
         except Exception:  # for example an unrelated method ``check`` in a backend for an earlier release
-            log.debug("the storage cannot be asked", exc_info=True)
+            log.debug("cannot query the storage", exc_info=True)
         else:
             self._note(None, "")
         finally:
@@ -166,6 +166,6 @@ class StorageProbe:
             return
         self._fault = fault
         if fault is None:
-            log.warning("ready again: the storage answers")
+            log.warning("ready again: the storage is responding")
         else:
             log.error("not ready: %s (%s)", fault, cause)

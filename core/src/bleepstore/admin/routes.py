@@ -16,8 +16,8 @@ from bleepstore.admin.endpoints import ADMIN_PATH, Endpoints
 from bleepstore.optional.bundled_parts import BundledPart
 
 NO_ADMIN_API = (
-    "BleepStore does not have MinIO's admin API. Manage users and access keys with AWS's IAM API at this "
-    "address (aws iam), and the server with its configuration and the command bleepstore."
+    "BleepStore does not implement MinIO's admin API. Manage users and access keys with AWS's IAM API at "
+    "this address (aws iam), and the server with its configuration and the bleepstore command."
 )
 
 

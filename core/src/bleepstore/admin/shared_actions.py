@@ -23,4 +23,4 @@ async def shared_action_refusal(access: Access) -> str | None:
     decision = await (decide_by_policies(for_all, "*") if access.bucket is None else decide(for_all))
     if decision is Decision.ALLOW:
         return None
-    return f"a plugin also has the action {action}, so the built-in one needs {OWN_SERVICE}*"
+    return f"a plugin also defines the action {action}, so the built-in one needs {OWN_SERVICE}*"

@@ -52,13 +52,13 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
         for plugin, other in foreign:
             claims = [claim for claim in _claims(spec) if claim in _claims(other)]
             if claims and not (is_disabled or manager.predates(plugin, KIND, spec.name)):
-                raise WrongCall(plugin, f"plugin {owner} already has the admin call {claims[0]}")
+                raise WrongCall(plugin, f"plugin {owner} already defines the admin call {claims[0]}")
             if _requests(spec) in claims:
                 is_replaced = True
                 notices += [] if is_disabled else [str(Replacement(plugin, KIND, spec.name))]
             elif claims:
                 notices.append(
-                    f"plugin {plugin} shares the name of the built-in admin call {spec.name}: both answer"
+                    f"plugin {plugin} shares the name of the built-in admin call {spec.name}: both are served"
                 )
             if _has_action_for_itself(manager, plugin, other, _action(spec)):
                 shared.add(_action(spec).lower())
@@ -78,7 +78,9 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
 
 
 def _shared_action_notice(plugin: str, action: str) -> str:
-    return f"plugin {plugin} also has the action {action}, so users need {OWN_SERVICE}* for the built-in one"
+    return (
+        f"plugin {plugin} also defines the action {action}, so users need {OWN_SERVICE}* for the built-in one"
+    )
 
 
 def _check(specs: Sequence[tuple[str, CallSpec]]) -> None:
@@ -86,13 +88,13 @@ def _check(specs: Sequence[tuple[str, CallSpec]]) -> None:
     owners: dict[str, str] = {}
     for plugin, spec in specs:
         if not spec.path.startswith("/") or "" in spec.path[1:].split("/"):
-            raise WrongCall(plugin, f"the path of the admin call {spec.name} must be like /a/{{b}}")
+            raise WrongCall(plugin, f"the path of the admin call {spec.name} must have the form /a/{{b}}")
         if spec.permission and not (spec.permission.on is Scope.BUCKET and "{bucket}" in spec.path):
             rule = "has a permission, which must be for the {bucket} in its path"
             raise WrongCall(plugin, f"the admin call {spec.name} {rule}")
         for claim in _claims(spec):
             if claim in owners:
-                raise WrongCall(plugin, f"plugin {owners[claim]} already has the admin call {claim}")
+                raise WrongCall(plugin, f"plugin {owners[claim]} already defines the admin call {claim}")
             owners[claim] = plugin
 
 

@@ -109,17 +109,17 @@ class BackgroundRunner:
                 await task.run(self._services)
             except (MetadataBusy, MetadataOutage) as busy:
                 # A node has lost contact with the others, and the engine has logged that once.
-                log.debug("background task %s starts again in %g s: %s", task.name, self._delay, busy)
-                state = f"waits for other nodes: {busy}"
+                log.debug("background task %s will restart in %g s: %s", task.name, self._delay, busy)
+                state = f"waiting for other nodes: {busy}"
             except StorageFault as fault:  # no traceback: an upstream may be down for an hour
                 log.warning(
-                    "background task %s failed and starts again in %g s: %s", task.name, self._delay, fault
+                    "background task %s failed and will restart in %g s: %s", task.name, self._delay, fault
                 )
-                state = f"failed and starts again: {fault}"
+                state = f"failed and will restart: {fault}"
                 self._report_crash(task, fault, begun)
             except Exception as error:
-                log.exception("background task %s failed and starts again in %g s", task.name, self._delay)
-                state = f"failed and starts again: {type(error).__name__}: {error}"
+                log.exception("background task %s failed and will restart in %g s", task.name, self._delay)
+                state = f"failed and will restart: {type(error).__name__}: {error}"
                 self._report_crash(task, error, begun)
             else:
                 report(task.name, "done", 1)

@@ -137,7 +137,7 @@ def discover(
         missing[part.name] = {part.name, *_aliases(part.name, CORE)}
     unknown = sorted(set(disabled).difference(*aliases, *missing.values()))
     if unknown:
-        hint = nearest(unknown[0], names) or f"; there are {', '.join(names)}"
+        hint = nearest(unknown[0], names) or f"; the plugins are {', '.join(names)}"
         raise DiscoveryError(f"{source}: no plugin is named {unknown[0]!r}{hint}")
     registry = _Registry(lenient)
     for point, full_name, own_names in zip(points, full_names, aliases, strict=True):
@@ -251,8 +251,8 @@ class _Registry:
             self.manager.built_ins.add(name)
         elif name != point.name:
             self.manager.notices.append(
-                f"plugin {point.name} of {distribution} has the name of another plugin; in plugins.disabled, "
-                f"{name} means only this one"
+                f"plugin {point.name} of {distribution} has the same name as another plugin; in "
+                f"plugins.disabled, {name} refers only to this one"
             )
 
     def check_claims(self) -> None:
@@ -310,11 +310,11 @@ def _check_api(where: str, plugin: Any) -> None:
     wanted = getattr(plugin, "requires_api", None)
     if not (isinstance(wanted, tuple) and len(wanted) == 2 and all(isinstance(n, int) for n in wanted)):
         raise DiscoveryError(
-            f"{where}: must state the plugin API that it needs: requires_api = (MAJOR, MINOR)"
+            f"{where}: must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"
         )
     if not OLDEST_API_VERSION <= wanted <= API_VERSION:
         raise DiscoveryError(
-            f"{where}: needs version {wanted[0]}.{wanted[1]} of the plugin API, and this release has "
+            f"{where}: needs version {wanted[0]}.{wanted[1]} of the plugin API, but this release provides "
             f"{API_VERSION[0]}.{API_VERSION[1]}"
         )
 

@@ -27,18 +27,18 @@ def contributions(
     """The objects of ``kind`` that one plugin returns from a hook. ``kind`` may be ``callable``."""
     hook = implementation.function.__name__
     returned = call(implementation, **arguments)
-    wanted = "callables" if kind is callable else f"objects of {kind.__name__}"
+    wanted = "callables" if kind is callable else f"instances of {kind.__name__}"
     if returned is None:
         return ()
     try:
         objects = tuple(returned)
     except TypeError as error:
         raise WrongContribution(
-            f"{hook} must return a list of {wanted}, and returned {_shown(returned)}"
+            f"{hook} must return a list of {wanted}, but returned {_shown(returned)}"
         ) from error
     for one in objects:
         if not (isinstance(one, kind) if isinstance(kind, type) else kind(one)):
-            raise WrongContribution(f"{hook} must return {wanted}, and one is {_shown(one)}")
+            raise WrongContribution(f"{hook} must return {wanted}, but one item is {_shown(one)}")
     return objects
 
 

@@ -36,7 +36,7 @@ async def feature_problems(part: Part, services: Services, *, is_installed: bool
     if is_installed:
         kind = "disabled-feature"
         state = "disabled"
-        remedy = f"Enable it in the setting plugins.disabled and restart, or {removal}."
+        remedy = f"Remove it from plugins.disabled and restart, or {removal}."
     else:
         from bleepstore.optional.install_command import install_command
 
@@ -46,7 +46,7 @@ async def feature_problems(part: Part, services: Services, *, is_installed: bool
             f"Install {part.package} with {install_command(part, '`')} and restart. If you do not need the "
             f"feature, you can then {removal}."
         )
-    text = f"The feature {part.name} is {state}, and the store has {uses}. {part.when_off}"
+    text = f"The feature {part.name} is {state}, but the store has {uses}. {part.when_off}"
     return (Problem(kind=kind, subject=part.name, severity="warning", text=text, remedy=remedy),)
 
 
@@ -69,7 +69,7 @@ async def _open_jobs(services: Services) -> str:
     reads = services.metadata.jobs
     jobs = () if reads is None else await reads.queue((*CANCELLABLE, COMPLETING, FAILING))
     more = f" and {len(jobs) - NAMED_JOBS:,} more" if jobs[NAMED_JOBS:] else ""
-    return f"jobs that have not ended: {', '.join(job.id for job in jobs[:NAMED_JOBS])}{more}" if jobs else ""
+    return f"unfinished jobs: {', '.join(job.id for job in jobs[:NAMED_JOBS])}{more}" if jobs else ""
 
 
 async def _buckets_with_snapshots(services: Services) -> str:

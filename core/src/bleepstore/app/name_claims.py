@@ -102,7 +102,7 @@ def _check_section(kind: str, spec: Any) -> None:
     if getattr(spec, "section", None) is None:
         return
     if not re.fullmatch(r"[a-z][a-z0-9_]*", spec.name):
-        wrong: str | None = "a section's name is a-z, 0-9 and _, and begins with a letter"
+        wrong: str | None = "a section name must begin with a letter and contain only a-z, 0-9 and _"
     else:
         wrong = what_cannot_be_set(spec.section)
     if wrong:

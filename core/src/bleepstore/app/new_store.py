@@ -74,8 +74,8 @@ class NewStore:
             older.append(default)
         for path in dict.fromkeys(older):
             log.warning(
-                "%s: this store is new and empty, but the key file %s is older. If there was a store before, "
-                "stop the server, and mount its disk or correct the path",
+                "%s: this store is new and empty, but the key file %s is older. If you expected an existing "
+                "store, stop the server, and mount its disk or correct the path",
                 self._database.parent.absolute(),
                 path,
             )
@@ -142,7 +142,7 @@ def other_files_warnings(settings: Settings, database: Path) -> Iterator[str]:
         f"{path.name}/" for path in (objects, directory / "status") if _has_foreign_file(path, directory)
     )
     if names and (no_folders := system.not_on_windows("served folders")):
-        yield f"{directory} has other files, which this new store does not serve. {no_folders}"
+        yield f"{directory} contains other files, which this new store does not serve. {no_folders}"
     elif names:
         from bleepstore.config.folder_layout import missing_files_hint
 

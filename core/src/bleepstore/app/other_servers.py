@@ -28,9 +28,9 @@ class OtherServer:
             if not self._has_warned and _has_forwarded_client(scope):
                 self._has_warned = True
                 log.warning(
-                    "the ASGI server takes the addresses of clients from X-Forwarded-For, so a client may "
-                    "choose its aws:SourceIp and aws:SecureTransport: start uvicorn with --no-proxy-headers, "
-                    "and list your proxies in server.trusted_proxies"
+                    "the ASGI server reads client addresses from X-Forwarded-For, so a client can spoof its "
+                    "aws:SourceIp and aws:SecureTransport: start uvicorn with --no-proxy-headers, and list "
+                    "your proxies in server.trusted_proxies"
                 )
             if _waits_for_continue(scope):
                 receive, send = _closing_if_unread(receive, send)

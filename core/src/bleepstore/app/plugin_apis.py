@@ -16,9 +16,9 @@ def plugin_apis(hooks: Hooks, context: Context, services: Services) -> dict[str,
     for spec in hooks.all("signed_apis", ApiSpec, context=context):
         prefix = spec.prefix
         if not prefix.startswith(SERVER_PATHS):
-            raise StartFailed(f"the API at {prefix} is not below {SERVER_PATHS[0]}")
+            raise StartFailed(f"the API at {prefix} is not under {SERVER_PATHS[0]}")
         if any(other.startswith(prefix) or prefix.startswith(other) for other in handlers):
-            raise StartFailed(f"two plugins have an API at {prefix}: disable one in plugins.disabled")
+            raise StartFailed(f"two plugins provide an API at {prefix}: disable one in plugins.disabled")
         handlers[prefix] = _built_at_first_request(spec, services)
     return handlers
 

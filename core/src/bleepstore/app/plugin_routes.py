@@ -40,7 +40,7 @@ def _starlette(hooks: Hooks, context: Context, services: Services) -> AsgiApplic
     for route in routes:
         if not getattr(route, "path", "").startswith(SERVER_PATHS):
             raise StartFailed(
-                f"the route {route} is not below {SERVER_PATHS[0]}, so no request could reach it"
+                f"the route {route} is not under {SERVER_PATHS[0]}, so no request could reach it"
             )
     application: Any = Starlette(routes=routes)
     for wrapper in reversed(hooks.all("asgi_wrappers", callable, context=context)):

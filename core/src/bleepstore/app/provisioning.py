@@ -73,7 +73,7 @@ def check_buckets(settings: Settings, objects: ObjectStore) -> None:
         owner = NamedBucket.parse(bucket.name).account(accounts)
         if objects.is_watched and owner is not None and owner.id != accounts.first.id:
             raise ConfigError(
-                f"buckets: {bucket.name}: in a served folder, only the first account has buckets"
+                f"buckets: {bucket.name}: in a served folder, only the root account can own buckets"
             )
     bucket_references.check_buckets(settings, lambda _: "buckets")
 
@@ -89,7 +89,7 @@ async def provision(services: Services) -> None:
         is_first = owner is None or owner.id == services.accounts.first.id
         refusal = name_refusal(services, named.name, is_first_account=is_first)
         if refusal is not None and await services.metadata.bucket(named.name) is None:
-            log.warning("buckets: %s is not created: %s; choose another name", configured.name, refusal)
+            log.warning("buckets: %s was not created: %s; choose another name", configured.name, refusal)
             continue
         try:
             bucket = await find_bucket(services, named.name, make=True, documents=documents, owner=owner)
@@ -111,8 +111,7 @@ async def provision_unless_full(services: Services) -> None:
         await provision(services)
     except MetadataFull:
         log.warning(
-            "the disk is full: buckets and quotas of the configuration are not applied; free space and "
-            "restart"
+            "the disk is full: the configured buckets and quotas were not applied; free up space and restart"
         )
 
 
@@ -211,7 +210,7 @@ async def _apply(services: Services, bucket: BucketRecord, configured: BucketSet
         time = configured.keep_deleted
         await keep_deleted(services, bucket.id, None if time is None else time // DAY)
     await run(PutBucketDocument, name=APPLIED, body=json.dumps(wanted).encode())
-    log.info("bucket %s: applied these settings of the configuration: %s", bucket.name, ", ".join(changed))
+    log.info("bucket %s: applied these settings from the configuration: %s", bucket.name, ", ".join(changed))
 
 
 def _as_json(configured: BucketSettings) -> dict[str, Any]:
@@ -285,8 +284,8 @@ async def _bind_policy(services: Services, bucket: BucketRecord) -> None:
         await bind(services, bucket, document, Binding(users=users, older=True), services.clock())
     if missing := arns - users.keys():
         log.warning(
-            "bucket %s: its policy names the user %a, who does not exist. Put the policy again after you "
-            "create a user of this name",
+            "bucket %s: its policy refers to the user %a, who does not exist. Put the policy again after you "
+            "create a user with this name",
             bucket.name,
             min(missing)[:256],
         )

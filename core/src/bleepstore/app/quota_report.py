@@ -39,7 +39,7 @@ async def report_full_quotas(services: Services) -> None:
         "%s: %s",
         "buckets and accounts are over their quotas and accept no more data"
         if counted
-        else "buckets and accounts will be over their quotas once a quota or event notifications are set, as "
-        "metadata counts then",
+        else "buckets and accounts will be over their quotas once a quota or event notifications are set, "
+        "because metadata then counts toward quotas",
         ", ".join(holders),
     )

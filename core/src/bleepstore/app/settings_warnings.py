@@ -36,7 +36,7 @@ def settings_warnings(
         groups = [settings.groups[name] for name in user.groups]
         has_permissions = user.rights or user.policy or any(group.rights or group.policy for group in groups)
         if not has_permissions:
-            yield f"user {user.user_name}: the configuration gives it no rights; set `rights`"
+            yield f"user {user.user_name}: the configuration grants it no permissions; set `rights`"
 
 
 def removed_part_warnings(settings: Settings, removed: RemovedParts) -> Iterator[str]:
@@ -47,7 +47,7 @@ def removed_part_warnings(settings: Settings, removed: RemovedParts) -> Iterator
     if settings.metrics.enabled or settings.server.access_log != "off":
         undone["monitoring"] = "the server has no request log and no metrics"
     if settings.server.for_tests:
-        undone["rehearsal"] = "this server for tests has no faults and cannot age buckets"
+        undone["rehearsal"] = "this test server cannot inject faults or age buckets"
     if _asks_for_scrub(settings):
         undone["upkeep"] = "upkeep.scrub_days has no effect"
 

@@ -44,10 +44,10 @@ def _build(hooks: Hooks, name: str, subject: str) -> Dialect:
         if spec.name == name:
             dialect: Dialect = spec.build()
             return dialect
-    remedy = f"the names are {', '.join((AWS, *(spec.name for spec in specs)))}"
+    remedy = f"valid names are {', '.join((AWS, *(spec.name for spec in specs)))}"
     if name in _PACKAGES:
-        remedy = f"install {_PACKAGES[name]}, and do not name it in plugins.disabled"
-    raise StartFailed(f"{subject}, but no plugin has this dialect; {remedy}")
+        remedy = f"install {_PACKAGES[name]}, and do not list it in plugins.disabled"
+    raise StartFailed(f"{subject}, but no plugin provides this dialect; {remedy}")
 
 
 class StoreDialect:
@@ -98,7 +98,8 @@ class StoreDialect:
             ) from None
         except MetadataFull:
             raise StartFailed(
-                "server.dialect: the disk is too full to record it; free space, or start without the setting"
+                "server.dialect: the disk is too full to record it; free up space, or start without the "
+                "setting"
             ) from None
         log.info("this store now has the dialect %s", name)
 
@@ -130,7 +131,7 @@ class StoreDialect:
         async def answer_after_reading(x: Exchange) -> Reply:
             await self._read()
             if self._unusable:
-                raise S3Error("ServiceUnavailable", "This node cannot serve the dialect of the store.")
+                raise S3Error("ServiceUnavailable", "This node cannot serve the store's dialect.")
             return await answer(x)
 
         async def find_after_reading(path: str, headers: Mapping[str, str]) -> Handler | None:
@@ -168,8 +169,8 @@ class StoreDialect:
     async def problems(self, services: Services) -> Sequence[Problem]:
         await self._read()
         if self._unusable:
-            text = f"This node answers no S3 requests: {self._unusable}."
-            remedy = "Correct the installation or the configuration of this node, and restart it."
+            text = f"This node cannot serve S3 requests: {self._unusable}."
+            remedy = "Fix this node's installation or configuration, then restart it."
             return [
                 Problem(
                     kind="dialect-unusable",
@@ -180,7 +181,7 @@ class StoreDialect:
                 )
             ]
         if self._waiting and services.dialect is None:
-            text = f"The store still has AWS's rules, not the dialect {self._wanted()}: {self._waiting}."
-            remedy = "Upgrade and start all nodes, and remove the keys that the text names, if any."
+            text = f"The store still uses AWS's rules, not the dialect {self._wanted()}: {self._waiting}."
+            remedy = "Upgrade and start all nodes, and remove any object keys listed in this problem."
             return [Problem(kind="dialect-waiting", severity="warning", text=text, remedy=remedy)]
         return ()

@@ -24,20 +24,20 @@ async def start_for_tests(
 
 def check_engines_for_tests(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
     if "rehearsal" in settings.plugins.disabled:
-        raise StartFailed(f"{OPTION} needs a feature that is disabled: plugins.disabled has rehearsal")
+        raise StartFailed(f"{OPTION} needs a feature that is disabled: plugins.disabled lists rehearsal")
     if metadata.replicated:
-        raise StartFailed(f"{OPTION} needs a single server, and this is a node of a cluster")
+        raise StartFailed(f"{OPTION} needs a single server, but this is a cluster node")
     if storage.capabilities.shared:
         backend = settings.storage.backend
         kind = "serves a folder" if backend == FILES else f"is a gateway to {backend}"
-        raise StartFailed(f"{OPTION} needs its own storage, and this {kind}")
+        raise StartFailed(f"{OPTION} needs its own storage, but this server {kind}")
 
 
 async def _mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:
     if metadata.rehearsal_reads is None:
         raise StartFailed(f"{OPTION}: the metadata engine {settings.metadata.engine} cannot mark a store")
     if not metadata.is_writer:
-        raise StartFailed(f"{OPTION} needs one process, and another one serves this store")
+        raise StartFailed(f"{OPTION} needs a single process, but another process is serving this store")
     try:
         await metadata.apply(MarkForTests(**stamp))
     except Refused:

@@ -35,8 +35,8 @@ class Trial:
         """Restrict the settings for a test restore. Raises ConfigError for the settings of a cluster."""
         if settings.metadata.engine != "sqlite":
             raise ConfigError(
-                f"metadata.engine: is {settings.metadata.engine}, but {IS_TRIAL}, which joins no cluster: "
-                "serve it with a configuration that has the engine sqlite"
+                f"metadata.engine: is {settings.metadata.engine}, but {IS_TRIAL}, which cannot join a "
+                "cluster: serve it with a configuration that uses the sqlite engine"
             )
         self._database = database
         self.settings = _without_destinations(settings)
@@ -71,7 +71,7 @@ class Trial:
 
     def announce(self) -> None:
         log.warning(
-            "%s: it sends nothing out, expires nothing, and runs no background work of third parties%s",
+            "%s: it sends nothing out, expires nothing, and runs no third-party background tasks%s",
             IS_TRIAL,
             ". Its folder or cloud is read-only" * self.is_read_only,
         )

@@ -146,7 +146,7 @@ class EntryChange:
         record = type(new).load(body)
         if applied.get("id") == record.id:
             return record, applied
-        self._log(logging.WARNING, record, "already exists; the configuration is added to it")
+        self._log(logging.WARNING, record, "already exists; merging the configuration into it")
         return record, {}
 
     def _close(self, record: Named, wanted: dict[str, Any]) -> None:
@@ -204,7 +204,7 @@ class EntryChange:
                 self._write(holder)
             self._documents |= {key_document(access_key): None, use_document(access_key): None}
             self._log(
-                logging.INFO, holder, f"removed the access key {access_key}, which its entry no longer has"
+                logging.INFO, holder, f"removed the access key {access_key}, which its entry no longer lists"
             )
 
     async def _put_key(self, user: UserRecord, pair: AccessKeySettings) -> None:
@@ -242,7 +242,9 @@ class EntryChange:
         key = _pop_configured_key(other, access_key)
         if key is not None:
             self._write(other)
-            self._log(logging.WARNING, user, f"has the access key {access_key} of user {other.name} now")
+            self._log(
+                logging.WARNING, user, f"has taken over the access key {access_key} from user {other.name}"
+            )
         return key
 
 

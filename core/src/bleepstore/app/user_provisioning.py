@@ -33,8 +33,8 @@ RACE_ATTEMPTS = 10
 RACE_DELAY = 0.05
 """Seconds between these attempts."""
 REMOVED = {
-    "user": "keeps its rights and keys; to delete it, run `bleepstore user remove {}`",
-    "group": "keeps its rights and other members; delete it with IAM if you do not need it",
+    "user": "keeps its permissions and keys; to delete it, run `bleepstore user remove {}`",
+    "group": "keeps its permissions and other members; delete it with IAM if you do not need it",
     "policy": "is kept; delete it with IAM if you do not need it",
 }
 
@@ -92,12 +92,12 @@ class UserProvisioning:
         except MetadataFull:
             self._fail("the disk is full")
         except (MetadataBusy, MetadataUnavailable) as error:
-            self._fail(str(error) or "the metadata takes no changes")
+            self._fail(str(error) or "the metadata is not accepting changes")
         except Refused as refused:
             if refused.reason is not Reason.IAM_CHANGED:
                 raise
             self._pending = list(self._entries)  # a group or a policy may have been deleted
-            self._fail("other changes of users came first")
+            self._fail("the users were changed concurrently")
         else:
             self._fault = ""
         return not (self._fault or self._taken_keys)
@@ -110,14 +110,14 @@ class UserProvisioning:
                 subject=key,
                 severity="warning",
                 text=f"{text}.",
-                remedy="Change the access key in `users`, or remove it with `bleepstore user key "
-                f"{owner} --remove {key}`; then the server applies it.",
+                remedy=f"Change the access key in `users`, or remove it with `bleepstore user key {owner} "
+                f"--remove {key}`; the server will then apply it.",
             )
             for key, owner, text in self._conflicts()
         ]
         if self._fault:
-            text = f"The users, groups and policies of the configuration are not all applied: {self._fault}."
-            remedy = "Remove this cause. The server tries again each second, and needs no restart."
+            text = f"Some configured users, groups or policies have not been applied: {self._fault}."
+            remedy = "Fix the cause. The server retries every second, so no restart is needed."
             problems.append(Problem(kind="users-not-applied", severity="critical", text=text, remedy=remedy))
         return problems
 
@@ -126,14 +126,14 @@ class UserProvisioning:
         for name, keys in self._taken_keys.items():
             for key, owner in keys.items():
                 user = name.partition("/")[2]
-                text = f"users: {user} does not get the access key {key}, because user {owner} has it"
+                text = (
+                    f"users: {user} was not given the access key {key}, because user {owner} already has it"
+                )
                 yield key, owner, text
 
     def _fail(self, fault: str) -> None:
         if fault != self._fault:
-            log.warning(
-                "the users of the configuration are not applied yet; the server tries again: %s", fault
-            )
+            log.warning("the configured users have not been applied yet, will retry: %s", fault)
         self._fault = fault
 
     async def _apply(self, name: str) -> None:
@@ -202,5 +202,7 @@ class UserProvisioning:
         for bucket in sorted({target.partition("/")[0] for target in targets if target} - configured):
             if await self._services.metadata.bucket(bucket) is None:
                 log.warning(
-                    "%s: has rights in the bucket %s, which does not exist; see `buckets`", holder, bucket
+                    "%s: has permissions for the bucket %s, which does not exist; see `buckets`",
+                    holder,
+                    bucket,
                 )

@@ -11,7 +11,7 @@ from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange
 
 FORWARDED_HOST = (
-    "the proxy changed the Host header, which the client signed: configure the proxy to keep it, or set "
+    "the proxy changed the Host header, which the client signed: configure the proxy to preserve it, or set "
     "server.trust_forwarded_host: true"
 )
 
@@ -94,7 +94,7 @@ def refusal_message(identity: Identity, reason: str) -> str | None:
 def refuse_session(identity: Identity, action: str) -> None:
     """Refuse a session with S3Error AccessDenied, because ``action`` starts work that would outlive it."""
     if identity.session is not None:
-        reason = f"temporary credentials cannot {action}, because the work would continue after their end"
+        reason = f"temporary credentials cannot {action}, because the work would continue after they expire"
         error = S3Error("AccessDenied", f"Sign with a permanent access key: {reason}.")
         error.add_note(reason)
         raise error

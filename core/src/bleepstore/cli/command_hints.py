@@ -5,16 +5,16 @@ A hint names commands in backticks. ``ENDPOINT`` stands for the address of the c
 
 from __future__ import annotations
 
-_AWS = "use an S3 client with the keys of the server, such as aws --endpoint-url ENDPOINT s3"
+_AWS = "use an S3 client with the server's credentials, such as aws --endpoint-url ENDPOINT s3"
 _STOP = "stop the server with Ctrl-C or SIGTERM, or with the service manager or container that runs it"
 _RESTART = f"{_STOP}; `bleepstore serve` starts it again with the current configuration"
-_TRACE = "`bleepstore trace` follows the requests of a server, whose own log is its standard error"
+_TRACE = "`bleepstore trace` follows a server's requests; the server writes its log to standard error"
 _EDIT = "edit the configuration file and restart the server; `bleepstore config show` prints the settings"
 _USER_KEYS = "`bleepstore user list` shows the access keys, and `bleepstore user key NAME` creates one"
 _REMOVE_KEY = "`bleepstore user key NAME --remove ACCESS_KEY` removes an access key"
 _RIGHTS = (
-    "`bleepstore user add NAME --rights RIGHTS` gives a new user rights; for policies and groups, use the "
-    "console or aws --endpoint-url ENDPOINT iam"
+    "`bleepstore user add NAME --rights RIGHTS` creates a user with permissions; for policies and groups, "
+    "use the console or aws --endpoint-url ENDPOINT iam"
 )
 
 _COMMANDS = {
@@ -25,45 +25,47 @@ _COMMANDS = {
     "logs log tail watch follow monitor top debug audit": _TRACE,
     "share link url sign signurl": "`bleepstore presign s3://BUCKET/KEY` prints a link to an object",
     "info inspect about ps stat state": (
-        "`bleepstore status` shows the problems of a server, and `bleepstore admin server` its version, "
-        "processes and disks"
+        "`bleepstore status` shows a server's problems, and `bleepstore admin server` its version, processes "
+        "and disks"
     ),
     "stats metrics du df size": "`bleepstore admin usage` shows the size of each bucket",
     "ping ready alive healthcheck": "`bleepstore health` checks whether a server is ready",
-    "doctor diagnose": "`bleepstore status` shows the problems of a server, and how to mend them",
+    "doctor diagnose": "`bleepstore status` shows a server's problems and how to fix them",
     "check verify fsck heal repair": (
         "`bleepstore scrub` checks the stored data, and `bleepstore config check` the configuration"
     ),
     "gc prune vacuum clean cleanup": (
-        "the server frees the space of deleted objects itself; `bleepstore admin tasks` shows the progress"
+        "the server reclaims space from deleted objects automatically; `bleepstore admin tasks` shows the "
+        "progress"
     ),
     "users account accounts": "`bleepstore user list` shows the users",
     "adduser useradd": "`bleepstore user add NAME` creates a user",
     "keys credentials creds secret secrets accesskey svcacct passwd password": (
         f"{_USER_KEYS}; for encryption, see `bleepstore help key`"
     ),
-    "token session sts": "`bleepstore user session` prints temporary keys",
+    "token session sts": "`bleepstore user session` prints temporary credentials",
     "login logout signin auth alias remote context profile whoami": (
-        "commands need no login: they find the server by --endpoint or the configuration, and sign with the "
-        "keys of the configuration or of BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY"
+        "commands need no login: they find the server through --endpoint or the configuration, and sign with "
+        "the credentials in the configuration or in BLEEPSTORE_AUTH_ACCESS_KEY and "
+        "BLEEPSTORE_AUTH_SECRET_KEY"
     ),
     "policy policies group groups iam acl rights permissions grant": _RIGHTS,
     "cors": f"{_AWS}api put-bucket-cors, or the setting server.cors_origins for all buckets",
     "anonymous public": "`bleepstore serve ./data --bucket NAME:public-read` creates a public bucket",
     "init setup configure install": (
-        "`bleepstore serve ./data` creates a store at its first start, and `bleepstore config init` writes a "
-        "configuration file"
+        "`bleepstore serve ./data` creates a store the first time it runs, and `bleepstore config init` "
+        "writes a configuration file"
     ),
     "settings conf cfg env": "`bleepstore config show` prints the settings",
     "set edit": _EDIT,
     "ui web gui dashboard browser open": "`bleepstore serve` prints the address of its console",
-    "update upgrade": "install the new release as you installed this one, and restart the server",
+    "update upgrade": "install the new release the same way you installed this one, and restart the server",
     "man docs commands": "`bleepstore help` lists the commands",
     "move rename moveto": "`bleepstore mv SOURCE DESTINATION` renames objects",
-    "search grep locate": "`bleepstore find BUCKET TEXT` finds objects by a part of their keys",
+    "search grep locate": "`bleepstore find BUCKET TEXT` finds objects by part of their keys",
     "query select": "`bleepstore sql s3://BUCKET/KEY` queries an object",
     "revert rollback reset undelete recover": (
-        "`bleepstore undo` takes back the changes of a bucket, and `bleepstore restore` restores a backup"
+        "`bleepstore undo` reverts changes to a bucket, and `bleepstore restore` restores a backup"
     ),
     "clone branch": "`bleepstore fork BUCKET NEW` copies a bucket without copying its data",
     "commit snap snapshots": "`bleepstore snapshot add BUCKET` takes a snapshot",
@@ -75,7 +77,7 @@ _COMMANDS = {
     "job jobs": "`bleepstore batch list` shows the jobs",
     "tag retention legalhold": "`bleepstore batch` changes the tags and locks of objects",
     "encrypt kms": "`bleepstore key` creates and rotates encryption keys",
-    "disk drive drives volume volumes": "`bleepstore disks` shows the disks of a store",
+    "disk drive drives volume volumes": "`bleepstore disks` shows a store's disks",
     "node nodes": "`bleepstore cluster status` shows the nodes",
     "mount": "to mount a bucket, use an S3 client such as rclone with the endpoint ENDPOINT",
     "list lsd lsl dir tree bucket buckets objects s3 s3api aws mc": f"{_AWS} ls",
@@ -89,7 +91,7 @@ _COMMANDS = {
 _ACTIONS = {
     "admin": {
         "info": "`bleepstore admin server` shows version, processes and disks",
-        "config settings": "`bleepstore admin configuration` shows the settings of the server",
+        "config settings": "`bleepstore admin configuration` shows the server's settings",
         "service": _RESTART,
     },
     "backups": {"add create new run start": "`bleepstore backup` makes a backup"},
@@ -113,7 +115,7 @@ _ACTIONS = {
     },
     "plugin": {
         "install uninstall remove rm": "a plugin is a Python package: manage it with pip, pipx or uv",
-        "enable disable": "the setting plugins.disabled names the plugins that are not loaded",
+        "enable disable": "the setting plugins.disabled lists the plugins that are not loaded",
     },
     "snapshot": {
         "restore revert rollback": "`bleepstore undo BUCKET --snapshot NAME` restores a snapshot",

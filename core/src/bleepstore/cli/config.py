@@ -19,15 +19,13 @@ def configure(parser: ArgumentParser) -> None:
         ("check", "report errors in the configuration", _check),
         ("show", "print the current settings, with secrets as ***", _show),
         ("schema", "print the JSON Schema of the configuration file", _schema),
-        ("init", "write a sample file with comments", _init),
+        ("init", "write a commented sample file", _init),
     ):
         parser = actions.add_parser(name, help=text)
         parser.set_defaults(action=action)
         add_json_option(parser)
         if action in (_check, _show):
-            parser.add_argument(
-                "file", nargs="?", type=Path, metavar="FILE", help="the same as --config FILE"
-            )
+            parser.add_argument("file", nargs="?", type=Path, metavar="FILE", help="same as --config FILE")
             add_config_option(parser)
         if action is _check:
             parser.add_argument("--strict", action="store_true", help="fail if there is a warning")
@@ -38,7 +36,7 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     if options.action in (_check, _show) and options.file is not None:
         if options.config not in (None, options.file):
-            raise CommandFailed(f"{options.file} and --config {options.config}: give only one file")
+            raise CommandFailed(f"{options.file} and --config {options.config}: specify only one file")
         options.config = options.file
     options.action(options)
     return DONE
@@ -78,7 +76,7 @@ def _check(options: Namespace) -> None:
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
         if plugins.problems:
-            warnings.append("the server does not start, because a plugin cannot be used")
+            warnings.append("the server will not start, because a plugin cannot be used")
         else:
             warnings += App(loaded.settings, plugins.manager).check()
     name = loaded.path or "no file"
@@ -122,7 +120,7 @@ def _init(options: Namespace) -> None:
         with open(options.file, "x", encoding="utf-8", opener=open_private) as file:
             file.write(text)
     except FileExistsError:
-        raise CommandFailed(f"{options.file}: already exists: delete it or give another name") from None
+        raise CommandFailed(f"{options.file}: already exists: delete it or choose another name") from None
     except OSError as error:
         raise CommandFailed(f"{options.file}: {error.strerror}") from error
     print_outcome({"file": str(options.file)}, f"{options.file}: written", as_json=options.json)

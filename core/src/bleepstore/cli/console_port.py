@@ -35,7 +35,7 @@ def check_console_port(settings: Settings, plugins: Plugins) -> list[str]:
     if not (settings.console.enabled and settings.console.address and _is_installed(plugins)):
         return []
     if conflict := _cluster_conflict(settings, plugins) or _s3_conflict(settings):
-        return [f"console.address: the server runs without the console, because {conflict}"]
+        return [f"console.address: the server will run without the console, because {conflict}"]
     return []
 
 
@@ -45,8 +45,8 @@ def _warn_of_missing_apis(plugins: Plugins) -> None:
     missing = [name for name in ("admin", "endpoints", "iam") if name not in active]
     if missing:
         log.warning(
-            "the console does not work, because these plugins are disabled or not installed: %s; "
-            "restore them, or set console.enabled: false",
+            "the console will not work, because these plugins are disabled or not installed: %s; restore "
+            "them, or set console.enabled: false",
             ", ".join(missing),
         )
 
@@ -68,7 +68,7 @@ def _s3_conflict(settings: Settings) -> str:
     hosts = {host, settings.server.host}
     is_same_host = len(hosts) == 1 or (hosts & {"", "0.0.0.0"} and not any(":" in name for name in hosts))
     if port and port == settings.server.port and is_same_host:
-        return f"the S3 API has port {port} (server.port)"
+        return f"the S3 API uses port {port} (server.port)"
     return ""
 
 
@@ -90,7 +90,7 @@ def bind_console(settings: Settings, plugins: Plugins) -> ConsolePort:
         sockets = (bind_with_retries if source else bind)(host, port, OPTION)
     except BindFailed as error:
         if source:
-            log.warning("the server runs without the console: %s (console.address: %s)", error, source)
+            log.warning("the server will run without the console: %s (console.address: %s)", error, source)
         return ConsolePort(problem=str(error))
     _warn_of_missing_apis(plugins)
     port = sockets[0].getsockname()[1]

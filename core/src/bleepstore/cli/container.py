@@ -38,7 +38,9 @@ def container_warnings(settings: Settings) -> Iterator[str]:
     database = database_path(settings)
     default = root / "bleepstore-data"
     if database is not None and database.resolve().parent == default and not default.is_mount():
-        yield f"{default} is not in a volume, so its data is deleted with the container: use `serve /data`"
+        yield (
+            f"{default} is not in a volume, so its data will be deleted with the container: use `serve /data`"
+        )
 
 
 @contextmanager
@@ -59,7 +61,7 @@ def announce_address(settings: Settings, listeners: Sequence[socket.socket]) -> 
             announcement = stack.enter_context(socket.socket(socket.AF_UNIX))
             announcement.bind(f"\0bleepstore,{container},{started:012},{url}")
         except OSError as error:
-            log.warning("the health check of the image may not find this server: %s", error)
+            log.warning("the image's health check may not find this server: %s", error)
         yield
 
 

@@ -86,6 +86,6 @@ def warnings(settings: Settings) -> Iterator[str]:
         with contextlib.suppress(OSError):
             if file.is_file() and b"[bleepstore]" in file.read_bytes():
                 yield (
-                    f"{file.parent}: a server of a folder loads no plugin from the current folder: "
-                    "install it outside of the served folder"
+                    f"{file.parent}: plugins are not loaded from the current folder when serving a folder: "
+                    "install it outside the served folder"
                 )

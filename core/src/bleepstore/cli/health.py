@@ -35,22 +35,26 @@ TIMEOUT = 10.0
 """Seconds."""
 POLL_INTERVAL = 1.0
 FILE_FAULTS = {
-    "incomplete": "copies of files are missing, and waiting does not help; `bleepstore status` has the cause",
-    None: "its release does not report its files; ask `bleepstore status`",
+    "incomplete": (
+        "some file copies are missing, and waiting will not help; `bleepstore status` shows the cause"
+    ),
+    None: "its release does not report its files; run `bleepstore status`",
 }
 """Why ``--files`` fails for a server that is ready, by the member ``files`` of its reply."""
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("url", nargs="?", metavar="URL", help="the same as --endpoint URL")
+    parser.add_argument("url", nargs="?", metavar="URL", help="same as --endpoint URL")
+    parser.add_argument("--endpoint", metavar="URL", help="server URL (default: from the configuration)")
     parser.add_argument(
-        "--endpoint", metavar="URL", help="URL of the server (default: from the configuration)"
+        "--files", action="store_true", help="in a cluster, also require that the node has fetched its files"
     )
     parser.add_argument(
-        "--files", action="store_true", help="a node of a cluster must also have fetched its files"
-    )
-    parser.add_argument(
-        "--wait", type=seconds, default=0, metavar="TIME", help="ask again for up to this time, such as 2h"
+        "--wait",
+        type=seconds,
+        default=0,
+        metavar="TIME",
+        help="keep retrying for up to this long, such as 2h",
     )
     add_json_option(parser)
     add_config_option(parser)
@@ -58,7 +62,7 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     if options.url and options.endpoint not in (None, options.url):
-        raise CommandFailed(f"{options.url} and --endpoint {options.endpoint}: give only one address")
+        raise CommandFailed(f"{options.url} and --endpoint {options.endpoint}: specify only one address")
     given = options.url or options.endpoint
     is_selected = bool(given or options.config)
     announced = None if is_selected else announced_url()
@@ -126,7 +130,7 @@ def _own_server(options: Namespace) -> str:
     if other and _origin(other) != _origin(url):
         shown = f" ({SecretUrl(other)})" if _origin(other) else ""
         print_error(
-            f"asking {url} from the configuration, not AWS_ENDPOINT_URL{shown}; --endpoint selects a server"
+            f"checking {url} from the configuration, not AWS_ENDPOINT_URL{shown}; --endpoint selects a server"
         )
     return url
 

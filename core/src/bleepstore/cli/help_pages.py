@@ -10,18 +10,18 @@ from bleepstore.plugin import CommandSpec
 
 GROUPS = ("Server", "Objects", "Buckets", "Users and encryption", "Backup and repair", "Tools")
 """The groups of commands, in the order of the help. Other groups follow."""
-WITHOUT_GROUP = "Commands of plugins"
+WITHOUT_GROUP = "Plugin commands"
 MAX_ACTIONS = 4
 """The help of a command with actions has examples of this many."""
 ENDING = """
-To begin: bleepstore serve ./data
-`bleepstore help COMMAND` shows the options of a command, and examples.
+To get started: bleepstore serve ./data
+`bleepstore help COMMAND` shows a command's options and examples.
 To list, upload and download files, use `aws s3` or the console."""
 _OF_THE_PROGRAM = (
-    CommandSpec(name="help", help="show the options of a command, and examples", group="Tools"),
+    CommandSpec(name="help", help="show a command's options and examples", group="Tools"),
     CommandSpec(name="version", help="show the version", group="Tools"),
 )
-_WITHOUT_RAFT = CommandSpec(name="cluster", help="run several nodes (needs the extra raft)", group="Server")
+_WITHOUT_RAFT = CommandSpec(name="cluster", help="run several nodes (needs the raft extra)", group="Server")
 
 
 def overview(description: str, specs: Sequence[CommandSpec]) -> str:

@@ -268,7 +268,7 @@ def _banner(
             if server.for_tests
             else ()
         ),
-        *(["  lenient     unknown keys act as the first account, with any clock"] if server.lenient else ()),
+        *(["  lenient     unknown keys act as the root account, with any clock"] if server.lenient else ()),
         f"  access key  {access_key}",
     ]
     if not loaded.credentials:

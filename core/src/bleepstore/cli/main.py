@@ -352,7 +352,7 @@ def _check_first(given: Sequence[str], parser: Parser) -> None:
 
         parser.error(advice(given, _names(parser)))
     if not any(option.startswith(word) for option in ("--help", "--version")):
-        parser.error(f"{word}: options follow the command: bleepstore COMMAND {word}")
+        parser.error(f"{word}: options must follow the command: bleepstore COMMAND {word}")
 
 
 def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | None) -> None:

@@ -20,7 +20,7 @@ def advice(given: Sequence[str], commands: Collection[str]) -> str:
     name = given[0]
     if name in OF_AWS_S3:
         aws = shlex.join(("aws", "--endpoint-url", _endpoint(), "s3", *given))
-        return f"there is no command {name!r}; use the AWS CLI with the keys of the server: {aws}"
+        return f"there is no command {name!r}; use the AWS CLI with the server's credentials: {aws}"
     hint = hint_for("", name)
     if not hint and f"admin {name}" in commands:
         hint = f"use `bleepstore admin {name}`"

@@ -47,16 +47,14 @@ def add_config_option(parser: ArgumentParser) -> None:
 
 def add_store_options(parser: ArgumentParser) -> None:
     # Not a Path, which would change ``s3://`` to ``s3:/``.
-    text = "data directory (default: data_dir of the configuration, else ./bleepstore-data)"
+    text = "data directory (default: data_dir in the configuration, else ./bleepstore-data)"
     parser.add_argument("directory", nargs="?", metavar="DIR", help=text)
     add_config_option(parser)
 
 
 def add_server_options(parser: ArgumentParser) -> None:
     """Add ``--endpoint`` and ``--config``, for commands that connect to a running server."""
-    text = (
-        "URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)"
-    )
+    text = "server URL, as used by clients (default: $AWS_ENDPOINT_URL, else from the configuration)"
     parser.add_argument("--endpoint", metavar="URL", help=text)
     add_config_option(parser)
 
@@ -79,8 +77,8 @@ def signing_settings(options: Namespace) -> Settings:
         options.keys_noted = True
         source = settings.sources.get("auth.access_key", "the defaults")
         print_error(
-            f"using the access key {access_key} from {source}, not AWS_ACCESS_KEY_ID; to use other keys, set "
-            "BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY"
+            f"using the access key {access_key} from {source}, not AWS_ACCESS_KEY_ID; to use other "
+            "credentials, set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY"
         )
     return settings
 
@@ -349,8 +347,9 @@ def check_exposure(loaded: Configuration) -> None:
             raise
         if is_exposed:
             raise ConfigError(
-                f"{name}: {host} accepts other machines, but no credentials are configured: set "
-                "auth.access_key and auth.secret_key (BLEEPSTORE_AUTH_ACCESS_KEY, BLEEPSTORE_AUTH_SECRET_KEY)"
+                f"{name}: {host} is reachable from other machines, but no credentials are configured: set "
+                "auth.access_key and auth.secret_key (BLEEPSTORE_AUTH_ACCESS_KEY, "
+                "BLEEPSTORE_AUTH_SECRET_KEY)"
             )
 
 

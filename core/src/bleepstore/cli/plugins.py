@@ -48,7 +48,7 @@ def run(options: Namespace) -> int:
         print_result(f"{removed.name} is not installed: {REINSTALL}")
     if len(missing) > 1 and tool_record() is not None:
         print_result(
-            "To add several extras, name all of them in one command: each replaces the previous one."
+            "To add several extras, list them all in one command: each command replaces the previous one."
         )
     for plugin, modules in renamed.items():
         for old, new in modules.items():

@@ -57,7 +57,7 @@ def _request(options: Namespace) -> tuple[str, Address]:
             raise CommandFailed(f"{options.method}: expected get or put before the object")
         return options.method.upper(), options.object.of_object()
     if options.method in (None, *METHODS):
-        raise CommandFailed("name the object: bleepstore presign [get|put] s3://BUCKET/KEY")
+        raise CommandFailed("specify an object: bleepstore presign [get|put] s3://BUCKET/KEY")
     try:
         return "GET", address(options.method).of_object()
     except ArgumentTypeError as error:

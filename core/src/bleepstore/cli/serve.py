@@ -28,7 +28,7 @@ def configure(parser: ArgumentParser) -> None:
     add_store_options(parser)
     parser.add_argument("--host", help="address to listen on (default: 127.0.0.1)")
     parser.add_argument("--port", type=int, help="port to listen on (default: 9000); 0 selects a free port")
-    text = "address of the console (default: port 9001); 'off' turns the console off"
+    text = "console address (default: port 9001); 'off' turns the console off"
     parser.add_argument(OPTION, metavar="[HOST]:PORT", help=text)
     parser.add_argument("--workers", metavar="N", help="number of worker processes (default: auto)")
     parser.add_argument(
@@ -39,16 +39,20 @@ def configure(parser: ArgumentParser) -> None:
         metavar="NAME[:public-read]",
         help="create this bucket if it does not exist (repeatable)",
     )
-    text = "serve the files in FOLDER as they are: each folder in it is a bucket, and DIR has only metadata"
+    text = "serve the files in FOLDER in place: each subfolder is a bucket, and DIR holds only metadata"
     parser.add_argument("--files", metavar="FOLDER", help=text)
     text = "with --files: serve FOLDER itself as the only bucket, with this name"
     parser.add_argument("--as-bucket", type=whole_bucket, metavar="NAME", help=text)
-    text = "with --files: do not serve this name, now or at later starts, until !NAME lifts it (repeatable)"
+    text = (
+        "with --files: do not serve this name; remembered across restarts until you pass !NAME (repeatable)"
+    )
     parser.add_argument("--exclude", action="append", default=[], metavar="NAME", help=text)
     parser.add_argument("--read-only", action="store_true", help="with --files: refuse uploads and deletes")
-    text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"
+    text = "run a test server, which can fail requests and age buckets; DIR must be new or a test store"
     parser.add_argument("--for-tests", action="store_true", help=text)
-    text = "accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address"
+    text = (
+        "accept made-up credentials and names, and any client clock; needs --for-tests and a loopback address"
+    )
     parser.add_argument("--lenient", action="store_true", help=text)
     parser.add_argument(
         "--json",

@@ -13,7 +13,10 @@ from bleepstore.config.data_directory import FILES, location_warnings
 from bleepstore.config.loader import Configuration
 from bleepstore.settings import ConfigError
 
-DEFAULT_KEYS = "the configured keys are the public defaults: set your own auth.access_key and auth.secret_key"
+DEFAULT_KEYS = (
+    "the configured credentials are the public defaults, and are accepted from any machine that can connect: "
+    "set your own auth.access_key and auth.secret_key"
+)
 
 
 def check_configuration(loaded: Configuration, plugins: Plugins) -> list[str]:

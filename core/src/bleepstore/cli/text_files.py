@@ -21,7 +21,7 @@ def read_text(name: str) -> str:
         with Path(name).open("rb") as file:
             content = file.read(MAX_BYTES + 1)
     if len(content) > MAX_BYTES:
-        raise CommandFailed(f"{name} has more than {MAX_BYTES} bytes")
+        raise CommandFailed(f"{name} is larger than {MAX_BYTES} bytes")
     try:
         return decode_text(content)
     except UnicodeDecodeError:

@@ -89,7 +89,7 @@ class AsgiTransport(Transport):
             await call.aclose()
             raise
         if not call.status:
-            raise ClientError(502, UNREACHABLE, "The server failed to answer the request.")
+            raise ClientError(502, UNREACHABLE, "The server failed to handle the request.")
         return Reply(call.status, call.headers, call.pieces(), call.aclose)
 
 
@@ -200,7 +200,7 @@ class _Call:
             await self.until(lambda: self._piece or self._complete or self.ended or self._gone)
             piece, self._piece = self._piece, b""
             if self._gone or not (piece or self._complete):
-                raise ClientError(502, REPLY_ABORTED, "The server ended the reply before it was complete.")
+                raise ClientError(502, REPLY_ABORTED, "The server ended the response before it was complete.")
             if not piece:
                 return
             self._wake()

@@ -167,14 +167,15 @@ class BlockingClient:
             if error.code in WRONG_KEYS:
                 text += (
                     f" The request was signed with auth.access_key, which is {self.client.access_key} here: "
-                    "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that server"
+                    "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to that server's "
+                    "credentials"
                 )
             return Refusal(error, text)
         if error.content or not error.message or error.code in ("NotBleepStore", "NotXml"):
             answer = f"{self.endpoint} answered {error.status} without {language}"
             return CommandFailed(f"{answer}: is it a BleepStore server?")
         is_refused = isinstance(error.__cause__, ConnectionRefusedError)
-        hint = ": start it, or give its address with --endpoint" if is_refused else ""
+        hint = ": start it, or specify its address with --endpoint" if is_refused else ""
         return CommandFailed(error.message.removesuffix(".") + hint)
 
 

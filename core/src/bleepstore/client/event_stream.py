@@ -41,7 +41,7 @@ async def records(
             elif headers.get(":event-type") == "BleepStoreNote" and on_note is not None:
                 on_note(payload.decode(errors="replace"))
     if buffer or not ended:
-        raise ClientError(502, REPLY_ABORTED, "The reply ended before the query was complete.")
+        raise ClientError(502, REPLY_ABORTED, "The response ended before the query was complete.")
 
 
 def _take_message(buffer: bytearray) -> tuple[dict[str, str], bytes] | None:
@@ -80,4 +80,4 @@ def _headers(data: bytes) -> dict[str, str]:
 
 
 def _damaged() -> ClientError:
-    return ClientError(502, "ReplyDamaged", "A message of the reply has a wrong checksum or length.")
+    return ClientError(502, "ReplyDamaged", "A message in the response has an invalid checksum or length.")

@@ -79,7 +79,7 @@ class HttpTransport(Transport):
         except (ValueError, KeyError):
             parts = None
         if parts is None or not parts.hostname or "@" in parts.netloc or not endpoint.isprintable():
-            message = f"{endpoint!r} is not an http:// or https:// address of a server."
+            message = f"{endpoint!r} is not an http:// or https:// server address."
             raise ClientError(502, UNREACHABLE, message)
         self.endpoint = endpoint
         self.host = parts.netloc
@@ -170,7 +170,7 @@ class HttpTransport(Transport):
         return reader, writer
 
     def _unreachable(self, error: OSError) -> ClientError:
-        reason = "it takes too long" if isinstance(error, TimeoutError) else connection_fault(error)
+        reason = "timed out" if isinstance(error, TimeoutError) else connection_fault(error)
         return ClientError(502, UNREACHABLE, f"{self.endpoint} does not answer: {reason}.")
 
     async def _exchange(self, connection: _Connection, request: Request) -> Reply:
@@ -244,7 +244,7 @@ class _Body:
                 yield piece
         except OSError as error:
             await self.aclose()
-            message = f"{self._transport.endpoint} ended the reply before it was complete."
+            message = f"{self._transport.endpoint} ended the response before it was complete."
             raise ClientError(502, REPLY_ABORTED, message) from error
         self.end()
 
@@ -340,12 +340,12 @@ class _ParsedReply:
             self._overhead += len(data)
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade):
-            self.fault = "its reply is not HTTP"
+            self.fault = "its response is not HTTP"
             self.stays_open = False
 
     def on_message_begin(self) -> None:
         if self.status:
-            raise ValueError("a second reply")
+            raise ValueError("unexpected second response")
         self.reason = b""
         self.headers = {}
 
@@ -370,7 +370,7 @@ class _ParsedReply:
 
     def on_body(self, piece: bytes) -> None:
         if self.is_complete:
-            raise ValueError("a body after a reply without one")
+            raise ValueError("unexpected response body")
         self.pieces.append(piece)
         self._overhead, self._left = 0, max(0, self._left - len(piece))
 
@@ -426,7 +426,7 @@ class _Connection:
         lines += [f"{name}: {value}" for name, value in headers.items()]
         head = "\r\n".join([*lines, "", ""]).encode("latin-1")
         if not head.count(b"\n") == head.count(b"\r") == len(lines) + 1:
-            raise ClientError(400, "InvalidArgument", "A header has a line break.")
+            raise ClientError(400, "InvalidArgument", "A header contains a line break.")
         if isinstance(request.body, bytes) and not is_large:
             return self._write(head + request.body)
         if not self._write(head):

@@ -164,5 +164,5 @@ def _read(shape: type[_Result], reply: bytes) -> _Result:
     try:
         return xml.read(shape, reply)
     except S3Error as error:
-        message = "the reply is not a document of S3 Control: is this a BleepStore server?"
+        message = "the response is not an S3 Control document: is this a BleepStore server?"
         raise ClientError(502, "NotBleepStore", message) from error

@@ -25,8 +25,8 @@ _MAX_TAKEN = 1000
 _MAX_NAMED = 100
 _COPIED = (
     "Each file is copied and then deleted. It gets today's date, and the owner and mode of a new file, so a "
-    "private file can become readable on the server's machine. It loses the attributes of other programs. To "
-    "keep all this, move the files on that machine."
+    "private file can become readable on the server's machine. Attributes set by other programs are lost. To "
+    "preserve all of these, move the files on that machine."
 )
 
 
@@ -128,7 +128,7 @@ async def check_rights(
         replies.append(await _call(client, bucket, "move-rights", common[: common.rfind("/") + 1], content))
     sentences = {
         "losing": "Permissions do not move with a folder. Access is lost for {}.",
-        "gaining": "A policy denies access only under the old name. Access opens for {}.",
+        "gaining": "A policy denies access only under the old name. Access is gained by {}.",
     }
     return [
         sentence.format(people)
@@ -219,12 +219,12 @@ class _Expiring:
 
     def warning(self, rule: str) -> str:
         files = self.key if self.count == 1 else f"{counted(self.count, 'file')}, such as {self.key},"
-        when = "at once"
+        when = "immediately"
         if self.first:
             first = format_time(self.first)
             last = format_time(self.last)
             when = f"at {first}" if first == last else f"between {first} and {last}"
-        return f'At the new place, the lifecycle rule "{rule}" would delete {files} {when}.'
+        return f'At the destination, the lifecycle rule "{rule}" would delete {files} {when}.'
 
 
 def _people(groups: list[dict[str, Any]]) -> str:

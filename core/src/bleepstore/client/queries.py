@@ -187,7 +187,7 @@ async def result_rows(result: AsyncIterable[bytes]) -> AsyncIterator[dict[str, s
         for line in filter(None, lines):
             yield _row(line)
         if len(rest) > MAX_ROW:
-            raise ClientError(502, "ReplyTooLarge", f"A row of the result has more than {MAX_ROW} bytes.")
+            raise ClientError(502, "ReplyTooLarge", f"A result row is larger than {MAX_ROW} bytes.")
     if rest.strip():
         yield _row(rest)
 
@@ -199,7 +199,7 @@ def _row(line: bytes) -> dict[str, str]:
         values = record if isinstance(record, dict) else {"_1": record}
         return {name: _cell(value) for name, value in values.items()}
     except (ValueError, ArithmeticError, RecursionError):
-        raise ClientError(502, "ReplyDamaged", "A row of the result is not JSON.") from None
+        raise ClientError(502, "ReplyDamaged", "A result row is not JSON.") from None
 
 
 def _with_unique_names(members: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -437,7 +437,7 @@ class S3Calls(ABC):
 def _path(bucket: str, key: str) -> str:
     """The path of an object. Raises ClientError for an empty key: the request would be about the bucket."""
     if not key:
-        raise ClientError(400, "InvalidArgument", "The key of an object cannot be empty.")
+        raise ClientError(400, "InvalidArgument", "An object key cannot be empty.")
     return f"/{bucket}/{key}"
 
 

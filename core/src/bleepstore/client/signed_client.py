@@ -249,7 +249,7 @@ class Client(S3Calls):
         from bleepstore.auth.signatures.signed_headers import signed_headers
 
         if not _is_header_text(self.access_key):
-            raise ClientError(403, "InvalidAccessKeyId", "The access key has characters that no key has.")
+            raise ClientError(403, "InvalidAccessKeyId", "The access key contains invalid characters.")
         target = self.transport.root + target
         if query:
             pairs = [f"{_quoted(name, safe='')}={_quoted(text, safe='')}" for name, text in query.items()]
@@ -261,7 +261,7 @@ class Client(S3Calls):
             else:
                 payload = (await asyncio.to_thread(hashlib.sha256, body)).hexdigest()
         elif length is None:
-            raise ClientError(411, "MissingContentLength", "A body that is a stream needs a length.")
+            raise ClientError(411, "MissingContentLength", "A streaming body requires a length.")
         else:
             body, payload = _exactly(body, length), UNSIGNED
         if self._session_token is not None:
@@ -311,7 +311,7 @@ def _sendable(headers: Mapping[str, str]) -> dict[str, str]:
     for name, text in headers.items():
         value = text.encode("utf-8", "surrogateescape").decode("latin-1").strip(" \t")
         if _CONTROL.search(name + value) or not name.isascii() or ":" in name:
-            raise ClientError(400, "InvalidArgument", f"The header {name!r} has a control character.")
+            raise ClientError(400, "InvalidArgument", f"The header {name!r} contains a control character.")
         sendable[name.lower()] = value
     return sendable
 
@@ -335,12 +335,12 @@ def _parsed(status: int, content: bytes) -> Element:
     try:
         root: Element = fromstring(content)
     except (ParseError, ValueError) as error:  # defusedxml raises a ValueError for forbidden declarations
-        raise ClientError(status, "NotXml", "The reply is not XML: is this an S3 server?") from error
+        raise ClientError(status, "NotXml", "The response is not XML: is this an S3 server?") from error
     return root
 
 
 def _no_admin_api(status: int) -> ClientError:
-    return ClientError(status, "NotBleepStore", "The server has no admin API of BleepStore.")
+    return ClientError(status, "NotBleepStore", "The server does not provide the BleepStore admin API.")
 
 
 def _refusal(status: int, content: bytes) -> ClientError:

@@ -85,7 +85,9 @@ class Reply:
                 pieces.append(piece)
                 size += len(piece)
                 if size > limit:
-                    raise ClientError(self.status, "ReplyTooLarge", f"The reply has more than {limit} bytes.")
+                    raise ClientError(
+                        self.status, "ReplyTooLarge", f"The response is larger than {limit} bytes."
+                    )
         return b"".join(pieces)
 
     async def aclose(self) -> None:

@@ -32,8 +32,9 @@ def shared_key_warnings(settings: Settings) -> Iterator[str]:
     with contextlib.suppress(KeyUnavailable):
         if set(read_key_file(file)) & set(LocalProvider(settings.encryption).keys()):
             yield (
-                "backup.key_file has a root key of the store. If you remove this key after a rotation, no "
-                "backup can be read: give the backups their own key from `bleepstore key create`"
+                "backup.key_file contains one of the store's root keys. If you remove this key after a "
+                "rotation, no backup can be read: give the backups their own key from `bleepstore key "
+                "create`"
             )
 
 

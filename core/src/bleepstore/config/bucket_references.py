@@ -72,7 +72,9 @@ def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:
         bucket = NamedBucket.parse(entry)
         owner = bucket.account(accounts)
         if owners.setdefault(bucket.name, owner) != owner:
-            raise ConfigError(f"{source(n)}: an earlier entry gives the bucket {bucket.name} another owner")
+            raise ConfigError(
+                f"{source(n)}: an earlier entry gives the bucket {bucket.name} a different owner"
+            )
 
 
 def check_reference(settings: Settings, entry: str, source: str, *, allows_all: bool = False) -> None:
@@ -88,11 +90,11 @@ def check_reference(settings: Settings, entry: str, source: str, *, allows_all: 
             check_bucket_name(bucket.name)
         except S3Error:
             raise ConfigError(
-                f"{source}: {bucket.name!r} is not a valid bucket name: use 3 to 63 lower-case letters, "
+                f"{source}: {bucket.name!r} is not a valid bucket name: use 3 to 63 lowercase letters, "
                 "digits, dots and hyphens"
             ) from None
     if bucket.owner is not None and bucket.account(ConfiguredAccounts(settings.auth)) is None:
         raise ConfigError(
-            f"{source}: {entry!r}: no account in auth has the access_key or user_id {bucket.owner!r}; "
-            "write BUCKET for a bucket of the first account, or OWNER/BUCKET"
+            f"{source}: {entry!r}: no account in auth has the access_key or user_id {bucket.owner!r}; write "
+            "BUCKET for a bucket owned by the root account, or OWNER/BUCKET"
         )

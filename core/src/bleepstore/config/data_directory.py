@@ -100,7 +100,7 @@ def _only_one(places: Sequence[Path], setting: str) -> Path | None:
     """The one place in a list, if it has any. Raises ConfigError if it has different ones."""
     distinct = {os.path.realpath(place): place for place in places}
     if len(distinct) > 1:
-        raise ConfigError(f"{setting}: found {' and '.join(distinct)}: set it to the right one")
+        raise ConfigError(f"{setting}: found {' and '.join(distinct)}: set it to the correct one")
     return next(iter(distinct.values()), None)
 
 
@@ -268,8 +268,8 @@ def _check_present(database: Path) -> None:
     """Refuse objects without their database, because a start would create an empty one."""
     if _exists(database.parent / STORE_ID) and not _exists(database):
         raise ConfigError(
-            f"metadata.sqlite.path: {database.parent} has objects but no {database.name}: "
-            "set it to the database of these objects"
+            f"metadata.sqlite.path: {database.parent} has objects but no {database.name}: set it to the "
+            "database for these objects"
         )
 
 
@@ -321,8 +321,8 @@ def check_writable(settings: Settings) -> None:
         else:
             target = quoted if path.absolute().is_relative_to(directory) else shlex.quote(str(path))
             remedy = (
-                f"run `chown -R {user} {target}` (for a container: on the directory of the host), or run the "
-                f'server as the owner, in a compose file with `user: "{status.st_uid}:{status.st_gid}"`'
+                f"run `chown -R {user} {target}` (for a container: on the host directory), or run the server "
+                f'as the owner, in a compose file with `user: "{status.st_uid}:{status.st_gid}"`'
             )
         raise ConfigError(f"{path}: Permission denied for the user {user}: {remedy}")
 
@@ -399,6 +399,6 @@ def _check_not_minio(*folders: Path | None) -> None:
             can_serve = not system.not_on_windows("served folders")
             as_files = f"; or serve its files with `bleepstore serve NEW --files {shlex.quote(str(folder))}`"
             raise ConfigError(
-                f"{folder} is a data directory of MinIO: use an empty directory NEW instead, and to copy the "
+                f"{folder} is a MinIO data directory: use an empty directory NEW instead, and to copy the "
                 f"objects, {how_to_import(folder)}{as_files * (can_serve and has_plain_files(folder))}"
             )

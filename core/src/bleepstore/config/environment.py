@@ -78,6 +78,6 @@ def _read(file: str, path: Path, name: str, at: KeyPath, kind: Any) -> str:
         hint = f"; set {name} to the path instead" if Path in (kind, *get_args(kind)) else ""
         comment = next((n for n, line in enumerate(text.split("\n"), 1) if COMMENT_LINES.match(line)), None)
         if comment and not hint:
-            hint = f"; remove the comment in line {comment}"
+            hint = f"; remove the comment on line {comment}"
         raise ConfigError(f"{file}: {path}: expected one line{hint}")
     return text

@@ -67,7 +67,7 @@ class Expansion:
         if match is None:
             if re.search(_NOT_REPLACED, text):
                 rule = "only a whole value ${NAME} or ${NAME:-default}, with NAME in capitals, is expanded"
-                place.warn(f"is used as it is written; {rule}")
+                place.warn(f"is used literally; {rule}")
             return text
         name, default = match.groups()
         if default is None and name not in self._environ:

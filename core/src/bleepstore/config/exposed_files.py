@@ -86,7 +86,7 @@ def _files_of_start(
 ) -> Iterable[ServerFile]:
     return chain(
         further_files(settings, directory, environ),
-        (ServerFile("a file that the next start looks for", path) for path in searched),
+        (ServerFile("a file that the server looks for at startup", path) for path in searched),
         () if folder.read_only else code_files(),
     )
 
@@ -101,7 +101,7 @@ def _check(
 ) -> None:
     directory = database.parent
     outside = Path(os.path.realpath(f"{os.path.realpath(folder.path)}-state"))
-    elsewhere = f"choose a data directory outside of it, as in `{serve_command(outside, folder)}`"
+    elsewhere = f"choose a data directory outside it, as in `{serve_command(outside, folder)}`"
     if (inner := path_below(folder.path, directory)) is not None:
         relation = "is inside" if inner else "is also"
         raise ConfigError(f"{folder.path}: the folder to serve {relation} the data directory: {elsewhere}")
@@ -118,7 +118,7 @@ def _check(
     file, how, names, package = next((one for one in exposures if not one.names), exposures[0])
     risk = "read it" if file.is_secret else "change what the server reads or runs"
     text = f"{file.name}: {file.path.absolute()} {how}"
-    remedy = "move it outside of that folder" if names else "use a place that is apart from that folder"
+    remedy = "move it outside that folder" if names else "use a location that is separate from that folder"
     if file.name == DATA:
         text = f"{directory}: {DATA} {how.replace('is in a bucket of', 'is inside')}"
         remedy = elsewhere

@@ -18,7 +18,9 @@ from bleepstore.user_input.byte_order_marks import decode_text
 KeyPath = tuple[str, ...]
 COMMENT_LINES = re.compile(r"[ \t]*#")
 """Matches the beginning of a line that is a comment."""
-UNMARKED_UTF16 = "has NUL characters, as UTF-16 without a byte order mark does; save the file as UTF-8"
+UNMARKED_UTF16 = (
+    "contains NUL characters, which suggests UTF-16 without a byte order mark; save the file as UTF-8"
+)
 _COMMENTS = re.compile(r".*#")
 """Matches the beginning of a line that can end with a comment. Only the parser knows whether it does."""
 _UNDECODED = "\ufdd0"
@@ -173,14 +175,14 @@ def _hint(text: str, line: int) -> str:
     content = "".join(lines[line - 1 : line])
     for number in line, line - 1:  # YAML notices the mistake only in the next line
         if re.match("[^#\"']*\u00a0", "".join(lines[number - 1 : number])):
-            return f"; line {number} has a no-break space, replace it with a space"
+            return f"; line {number} contains a no-break space, replace it with a space"
     hints = (
-        (r"[\s=,\[]\$\{", '; write a variable in quotes: "${NAME}"'),
-        (r"^\s*```", "; remove the lines of the code fence"),
+        (r"[\s=,\[]\$\{", '; put the variable in quotes: "${NAME}"'),
+        (r"^\s*```", "; remove the code fence lines"),
         ("[=:]\\s*\\[?[\u2018\u201c\u201e]", '; replace the curly quotes with "'),
         (r"rights: +[a-z-]+: ", "; write rights without a space, such as read-write:lake"),
         (r"^ *\t", "; indent with spaces"),
-        (r'"[A-Za-z]:\\', "; write a path with backslashes in single quotes"),
+        (r'"[A-Za-z]:\\', "; put a path with backslashes in single quotes"),
     )
     return next((hint for pattern, hint in hints if re.search(pattern, content)), "")
 

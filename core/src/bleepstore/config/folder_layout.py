@@ -40,7 +40,7 @@ MARK = ".bleepstore"
 """The folder in which the backend marks the served folder as that of one store."""
 SHOWN = 5
 """Names in one message."""
-LOSS = "The files stay, but the new store has no users, policies, tags, ACLs or settings of buckets"
+LOSS = "The files are kept, but the new store has no users, policies, tags, ACLs or bucket settings"
 
 
 def check_served_store(settings: Settings, database: Path) -> None:
@@ -61,7 +61,9 @@ def check_folder_settings(settings: Settings) -> None:
             "use sqlite"
         )
     if any(name.rpartition(":")[2] == "upkeep" for name in settings.plugins.disabled):
-        raise ConfigError("plugins.disabled: has upkeep, which finds the files of a served folder: remove it")
+        raise ConfigError(
+            "plugins.disabled: lists upkeep, which finds the files of a served folder: remove it"
+        )
     if folder.as_bucket is not None:
         _check_only_bucket(settings, folder.as_bucket)
 
@@ -70,13 +72,13 @@ def _check_only_bucket(settings: Settings, name: str) -> None:
     setting = "--as-bucket" if settings.sources.get(AS_BUCKET) == COMMAND_LINE else AS_BUCKET
     if not is_bucket_name(name):
         raise ConfigError(
-            f"{setting}: {name!r} is not a valid bucket name, which has 3 to 63 lower-case letters, digits, "
-            f"dots and hyphens, and is not reserved: use {bucket_name_for(name)}"
+            f"{setting}: {name!r} is not a valid bucket name, which must have 3 to 63 lowercase letters, "
+            f"digits, dots and hyphens, and must not be reserved: use {bucket_name_for(name)}"
         )
     if others := sorted(set(configured_buckets(settings)) - {name}):
         source = "--bucket" if settings.sources.get("buckets") == COMMAND_LINE else "buckets"
         raise ConfigError(
-            f"{source}: has {', '.join(others)}, but {setting} makes the folder the only bucket, {name}: "
+            f"{source}: lists {', '.join(others)}, but {setting} makes the folder the only bucket, {name}: "
             "remove the other buckets"
         )
 
@@ -206,8 +208,8 @@ def missing_files_hint(settings: Settings, directory: Path, names: Sequence[str]
     shared = " and ".join(name for name in (f"{OBJECTS}/", "status/") if name in names)
     return (
         f"{directory} has {_listed(names)}, which this new store does not serve. To serve these files, stop "
-        "the server, move its store out of the folder, and name another data directory: "
-        f"`mkdir {aside} && mv {files} {aside}; {_command(settings, state, folder)}`"
+        f"the server, move its store out of the folder, and choose another data directory: `mkdir {aside} && "
+        f"mv {files} {aside}; {_command(settings, state, folder)}`"
         + f". The store also adds its own files to {shared}, which this command leaves there"
         * bool(shared)
     )

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 VARIABLE = r"\$[A-Z_][A-Z0-9_]*|\$[a-z][a-z0-9]*_\w*|\$env:\w+|\$\(\w+\)|%[A-Z_][A-Z0-9_]{2,}%"
 """A variable as a shell, PowerShell, Kubernetes or cmd writes it. ``$ecret1`` is more likely a password."""
 NOT_EXPANDED = (
-    "looks like a variable, but is used as it is written; only ${NAME} in the configuration file is expanded"
+    "looks like a variable, but is used literally; only ${NAME} in the configuration file is expanded"
 )
 COMMENT_LINE = "a comment line is part of the value; remove it"
 COMMENT_AT_END = "the # and the text after it are part of the value; put a comment on its own line"
@@ -28,7 +28,7 @@ def key_mistakes(
     ``is_document``: the secret can have several lines, as the credentials of a cloud do.
     """
     if "\0" in key:
-        yield 1, "has NUL characters, which are part of the value; if it is UTF-16, save it as UTF-8"
+        yield 1, "contains NUL characters, which are part of the value; if it is UTF-16, save it as UTF-8"
         return
     lines = [(number, line) for number, line in enumerate(key.rstrip().split("\n"), 1) if line.strip()]
     # A secret can begin with #.
@@ -43,19 +43,24 @@ def key_mistakes(
         number, line = lines[0]
         yield from ((number, text) for text in _in_line(line.strip(), is_parsed=is_parsed))
         if key[0].isspace():
-            yield 1, "begins with white space, which is part of the value; remove it"
+            yield 1, "begins with whitespace, which is part of the value; remove it"
 
 
 def _in_line(key: str, *, is_parsed: bool) -> Iterator[str]:
     if re.fullmatch(VARIABLE, key) or (not is_parsed and re.fullmatch(r"\$\{\w+\}", key)):
         yield NOT_EXPANDED
     if key.startswith(_CURLY_QUOTES) or key.endswith(_CURLY_QUOTES):
-        yield 'has curly quotes, which are part of the value; remove them, or write " in a configuration file'
+        yield (
+            'contains curly quotes, which are part of the value; remove them, or write " in a configuration '
+            "file"
+        )
     if not is_parsed and re.search(r"\s#|^([\"']).*\1#", key):
         yield COMMENT_AT_END
     elif not is_parsed and re.fullmatch(r"([\"']).+\1", key):
-        yield "has quotes, which are part of the value; remove them"
+        yield "contains quotes, which are part of the value; remove them"
     if not key.isprintable():
-        yield "has an invisible character, such as a no-break space, which is part of the value; remove it"
+        yield (
+            "contains an invisible character, such as a no-break space, which is part of the value; remove it"
+        )
     if any("\uff01" <= character <= "\uff5e" for character in key):
-        yield "has full-width characters, which differ from those of ASCII; type the value again"
+        yield "contains full-width characters, which are not ASCII; retype the value"

@@ -58,9 +58,9 @@ def check_files(
             continue
         message = f"{dotted(at)}: {settings.shown(path)}: {os.strerror(problem)}"
         if path is backup_key and problem == errno.ENOENT:
-            warnings.append(f"{message}; the server makes no backups without this file")
+            warnings.append(f"{message}; the server cannot make backups without this file")
         elif is_shared_key:
-            warnings.append(f"{message}; a node does not create this file, and needs it for users")
+            warnings.append(f"{message}; a node does not create this file, but needs it for users")
         elif at[-1] in READ and problem == errno.ENOENT:
             warnings.append(f"{message}; the server needs this file")
         elif at[-1] in READ or has_keys:
@@ -115,8 +115,8 @@ def check_exclusions(settings: Settings) -> tuple[list[str], list[str]]:
         warnings += section.near_misses(SEARCH_TIMEOUT)
     except TimeoutError:
         notes.append(
-            f"storage.{FILES}.exclude: the spelling of the names was not checked, because the search of the "
-            f"folder takes more than {SEARCH_TIMEOUT:g} s. The server checks it after each start: see its log"
+            f"storage.{FILES}.exclude: the spelling of the names was not checked, because searching the "
+            f"folder took more than {SEARCH_TIMEOUT:g} s. The server checks it at startup: see its log"
         )
     database = database_path(settings)
     if is_located(settings) and database is not None:

@@ -43,7 +43,7 @@ def read_targets(
     for name, options in named_entries(value, place, "the name of each target").items():
         inside = place.inside(str(name))
         if not _NAME.fullmatch(str(name)):
-            raise inside.error("the name of a target has up to 64 letters, digits, hyphens and underscores")
+            raise inside.error("a target name can contain up to 64 letters, digits, hyphens and underscores")
         if not isinstance(options, dict):
             raise inside.error("expected a section with keys, such as {type: webhook, url: URL}")
         target = _target(str(name), options, inside, kinds, complete=complete)
@@ -57,7 +57,7 @@ def _target(
     name: str, options: dict[str, Any], place: Place, kinds: Mapping[str, TargetSpec], *, complete: bool
 ) -> TargetSettings | None:
     known = sorted({*kinds, *PARTS["notifications"].targets})
-    types = f"there are {', '.join(known)}"
+    types = f"valid types are {', '.join(known)}"
     if "type" not in options:
         raise place.inside("type").error(f"must be set; {types}")
     kind = convert(options["type"], str, place.inside("type"))
@@ -88,7 +88,11 @@ def _check_arns(targets: Iterable[TargetSettings], place: Place) -> None:
         for arn in target.arns:
             other = owners.setdefault(arn, target.name)
             if other != target.name:
-                raise place.inside(target.name).inside("arn").error(f"{arn} already names the target {other}")
+                raise (
+                    place.inside(target.name)
+                    .inside("arn")
+                    .error(f"{arn} already refers to the target {other}")
+                )
 
 
 def minio_switches(environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:

@@ -84,5 +84,8 @@ def exclusion_lines(entries: Sequence[str]) -> list[str]:
     lines = [f"  excluded    {printable(', '.join(shown))}"]
     if names := _names(entries):
         lift = printable(shlex.quote(LIFT + names[-1]))  # inherited names come last
-        lines.append(f"              later starts keep these names; to serve one again, use --exclude {lift}")
+        lines.append(
+            "              these names stay excluded after a restart; to serve one again, use --exclude "
+            f"{lift}"
+        )
     return lines

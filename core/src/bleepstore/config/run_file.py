@@ -43,7 +43,10 @@ def run_file(settings: Settings, port: int) -> Iterator[None]:
             written = os.fstat(file.fileno())
         except OSError as error:
             log.warning(
-                "%s: %s: %s; other commands may need --endpoint and keys", VARIABLE, path, error.strerror
+                "%s: %s: %s; other commands may need --endpoint and credentials",
+                VARIABLE,
+                path,
+                error.strerror,
             )
         try:
             yield

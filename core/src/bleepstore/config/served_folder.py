@@ -122,7 +122,7 @@ def check_store(settings: Settings, database: Path) -> ServedFolder:
             raise ConfigError(f"{directory}: is a backup: restore it with `{restore}`")
         command = serve_command(directory, recorded_folder(directory))
         raise ConfigError(
-            f"{directory}: this store serves a folder, and cannot have the storage backend "
+            f"{directory}: this store serves a folder, and cannot use the storage backend "
             f"{settings.storage.backend}: start it with `{command}`"
         )
     _check_is_folder(folder.path)
@@ -141,9 +141,9 @@ def _check_is_folder(path: Path) -> None:
     except OSError as error:
         raise ConfigError(f"{path}: the folder cannot be served: {error.strerror}") from None
     if not is_folder:
-        raise ConfigError(f"{path}: is not a folder: name the folder that has the files")
+        raise ConfigError(f"{path}: is not a folder: specify the folder that contains the files")
     if not os.access(path, os.R_OK | os.X_OK, effective_ids=True):
-        text = f"{path}: the user {os.geteuid()} may not read this folder: run as a user who may"
+        text = f"{path}: the user {os.geteuid()} cannot read this folder: run as a user who can"
         raise ConfigError(f"{text}. {MACOS_PRIVACY}" if sys.platform == "darwin" else text)
 
 
@@ -151,13 +151,15 @@ def _check_is_new(database: Path) -> None:
     """Refuse a different kind of store, because the first scan would remove all its objects' rows."""
     directory = database.parent
     if os.path.lexists(directory / OBJECTS / STORE_ID) or os.path.lexists(directory / STORE_ID):
-        raise ConfigError(f"{directory}: holds a local store: to serve a folder, name a new data directory")
+        raise ConfigError(
+            f"{directory}: holds a local store: to serve a folder, specify a new data directory"
+        )
     if os.path.lexists(database) and not _is_new(database):
         raise ConfigError(
-            f"{directory}: holds a store that does not serve a folder: name a new data directory. If it did, "
-            f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}. Its excluded "
-            "names are forgotten: give each --exclude again, or those files are served, and lifecycle rules "
-            "can delete them"
+            f"{directory}: holds a store that does not serve a folder: specify a new data directory. If it "
+            f"did, and its file {FOLDER_RECORD} is lost, create that file with the content {{}}. Its "
+            "excluded names are forgotten: pass each --exclude again, or those files will be served, and "
+            "lifecycle rules can delete them"
         )
 
 
@@ -181,16 +183,16 @@ def _is_half_created(database: Path) -> bool:
 
 def _check_has_plain_files(path: Path) -> None:
     if os.path.lexists(path / STORE_ID) and os.path.lexists(path / "blobs"):
-        raise ConfigError(f"{path}: has the blobs of a BleepStore store, which are not plain files")
+        raise ConfigError(f"{path}: contains the blobs of a BleepStore store, which are not plain files")
     if first_bytes(path / DATABASE, len(SQLITE)) == SQLITE:
         raise ConfigError(
-            f"{path}: is a data directory of BleepStore, whose objects are not plain files: serve it as DIR, "
-            "or write its objects to a folder with `bleepstore export`. If a start without --files created "
-            f"that store by mistake, move {DATABASE}*, {OBJECTS} and status out of the folder"
+            f"{path}: is a BleepStore data directory, whose objects are not plain files: serve it as DIR, or "
+            "write its objects to a folder with `bleepstore export`. If running without --files created that "
+            f"store by mistake, move {DATABASE}*, {OBJECTS} and status out of the folder"
         )
     if not has_plain_files(path) and is_volume(path):
         raise ConfigError(
-            f"{path}: is a data directory of MinIO, whose objects are not plain files: to copy them to a new "
+            f"{path}: is a MinIO data directory, whose objects are not plain files: to copy them to a new "
             f"store, {how_to_import(path)}"
         )
 
@@ -212,7 +214,9 @@ def check_outside(settings: Settings, destination: Path) -> None:
     """Check that a command's output is outside the served folder. Raises ConfigError."""
     folder = configured_folder(settings)
     if folder is not None and path_below(destination, folder.path) is not None:
-        raise ConfigError(f"{destination}: is inside the served folder {folder.path}: name a place outside")
+        raise ConfigError(
+            f"{destination}: is inside the served folder {folder.path}: choose a location outside it"
+        )
 
 
 def start_warnings(folder: ServedFolder, directory: Path) -> Iterator[str]:
@@ -221,12 +225,12 @@ def start_warnings(folder: ServedFolder, directory: Path) -> Iterator[str]:
     if recorded is not None and os.path.realpath(recorded.path) != os.path.realpath(folder.path):
         yield (
             f"{directory} served {recorded.path} before: its policies and lifecycle rules now apply to the "
-            f"buckets of the same names in {folder.path}"
+            f"buckets with the same names in {folder.path}"
         )
     if not folder.read_only and not os.access(folder.path, os.W_OK, effective_ids=True):
         yield (
-            f"the user {os.geteuid()} cannot write {folder.path}, so no bucket can be created or deleted, "
-            "and uploads may fail: give it the right, or add --read-only"
+            f"the user {os.geteuid()} cannot write to {folder.path}, so no bucket can be created or deleted, "
+            "and uploads may fail: grant write permission, or add --read-only"
         )
 
 

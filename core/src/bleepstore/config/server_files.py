@@ -80,7 +80,7 @@ def further_files(settings: Settings, directory: Path, environ: Mapping[str, str
             is_written = name in ("BLEEPSTORE_RUN_FILE", "SSLKEYLOGFILE")
             for path in (Path(value), *([] if "/" in value else [SECRETS / value])):
                 yield ServerFile(name, path, is_secret=is_written or os.path.lexists(path))
-    yield ServerFile("the variables of the server", Path("/proc/self/environ"), is_secret=True)
+    yield ServerFile("the server's environment variables", Path("/proc/self/environ"), is_secret=True)
     target = str(getattr(settings.sections.get("backup"), "to", ""))
     if (backups := folder_of(target)) is not None:
         yield ServerFile("backup.to", backups, "tree", is_secret=True)
@@ -114,7 +114,7 @@ def _files_of_sdks(settings: Settings, scheme: str) -> Iterator[ServerFile]:
         if value := os.environ.get(name) if name else entry:
             path = Path(os.path.expanduser(value))  # noqa: PTH111 - Path.expanduser can raise
             shape: Shape = "tree" if entry.endswith("/") else "file"
-            yield ServerFile(name or "the credentials of a cloud", path, shape, os.path.lexists(path))
+            yield ServerFile(name or "cloud credentials", path, shape, os.path.lexists(path))
     if entries:  # an SDK can start a program that prints the keys
         yield from (ServerFile("PATH", Path(folder), "folder") for folder in os.get_exec_path())
 

@@ -158,7 +158,7 @@ def _choice(value: Any, choices: Sequence[Any], place: Place) -> Any:
 
 def _secret(value: Any, place: Place) -> str:
     if not isinstance(value, str):
-        raise place.error("expected a text (put numbers in quotes)")
+        raise place.error("expected a string (put numbers in quotes)")
     reference = place.references.get(place.at)
     if not value and reference and not reference.endswith(":-}"):
         # Compose passes a missing variable as an empty one. An empty root key would turn encryption off.
@@ -207,7 +207,7 @@ def named_entries(value: Any, place: Place, wanted: str) -> dict[Any, Any]:
         try:
             value = json.loads(value)
         except ValueError:
-            raise place.error("expected an object in JSON") from None
+            raise place.error("expected a JSON object") from None
     if not isinstance(value or {}, dict):
         raise place.error(f"expected a section with {wanted}")
     return value or {}
@@ -219,7 +219,7 @@ def _named_sections(value: Any, kind: type, place: Place) -> dict[str, Any]:
     for name, section in named_entries(value, place, "a name for each entry").items():
         inside = place.inside(str(name))
         if not re.fullmatch(r"[\w.-]{1,64}", str(name), re.ASCII):
-            raise inside.error("a name has up to 64 letters, digits, dots, hyphens and underscores")
+            raise inside.error("a name can contain up to 64 letters, digits, dots, hyphens and underscores")
         sections[str(name)] = (_plain if kind is str else read_section)(section, kind, inside)
     return sections
 
@@ -236,7 +236,7 @@ def _either(value: Any, kinds: Sequence[Any], place: Place) -> Any:
         if not words:
             raise
         names = " or ".join(json.dumps(word) for word in words)
-        expected = "a time with its unit, such as 5m," if first is Duration else "a whole number"
+        expected = "a duration with a unit, such as 5m," if first is Duration else "a whole number"
         raise place.wrong(f"{expected} or {names}", value) from None
 
 
@@ -244,7 +244,7 @@ def _path(value: Any, place: Place) -> Path:
     if not isinstance(value, str | Path) or not str(value) or "\0" in str(value):
         raise place.wrong("a path", value)
     if re.search("[\x01-\x1f\x85\u2028\u2029]", str(value)):  # YAML and TOML read "C:\temp" with a tab
-        remedy = "write a path with backslashes in single quotes"
+        remedy = "put a path with backslashes in single quotes"
         if reason := system.not_on_windows("paths with control characters", remedy):
             raise place.error(reason)
     try:
@@ -277,7 +277,7 @@ def _plain(value: Any, kind: Any, place: Place) -> Any:
             return value.text
         if isinstance(value, str):
             return _trimmed(value, place) if place.at[-1] == "access_key" else value
-        raise place.wrong("a text (put numbers in quotes)", value)
+        raise place.wrong("a string (put numbers in quotes)", value)
     raise TypeError(f"{dotted(place.at)}: a setting cannot be a {kind}")
 
 
@@ -288,7 +288,7 @@ def _trimmed(key: str, place: Place) -> str:
     cause only a warning.
     """
     if key != key.rstrip():
-        place.warn("white space at its end was removed (`echo` adds a line feed, `echo -n` does not)")
+        place.warn("trailing whitespace was removed (`echo` adds a newline, `echo -n` does not)")
     is_parsed = place.folder is not None and place.file is None and not place.reference_at(place.at)
     is_document = not place.at[-1].startswith(("secret_key", "access_key", "password", "token"))
     for line, mistake in key_mistakes(key, is_parsed=is_parsed, is_document=is_document):

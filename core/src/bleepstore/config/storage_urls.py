@@ -52,7 +52,7 @@ def _without(shape: Any, names: tuple[str, ...]) -> type:
         # Workers get their settings as a pickle, and cannot import this class by a name.
         return _rebuilt, (shape, names, {one.name: getattr(section, one.name) for one in fields(section)})
 
-    doc = "The settings of a storage backend, except those that its URL gives."
+    doc = "Storage backend settings, other than those in the URL."
     members = {"__doc__": doc, "__reduce__": reduce}
     section = make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
     section.__module__ = shape.__module__  # it shows whether the backend is built in
@@ -91,21 +91,25 @@ def read_url(
             remedy = "remove it from plugins.disabled" if part.name in disabled else install_command(part)
             raise BackendMissing(f"{scheme}:// needs the backend {part.name}: {remedy}")
         if scheme in ("http", "https"):
-            raise ValueError("expected s3://BUCKET/PREFIX. The address of the service is a separate setting")
+            raise ValueError("expected s3://BUCKET/PREFIX. The service endpoint is a separate setting")
         known = ", ".join(f"{one}://" for one in sorted(schemes))
-        raise ValueError(f"no storage backend has {scheme}://; the installed ones have {known or 'no URLs'}")
+        raise ValueError(
+            f"no storage backend supports {scheme}://; the installed ones support {known or 'no URLs'}"
+        )
     spec = schemes[scheme]
     assert spec.url is not None
     if not spec.url.host:
         return spec, {spec.url.path: folder_in(url)}
     if not re.fullmatch(r"[\w.-]+", host) or "?" in path:
         raise ValueError(
-            f"expected {scheme}://{spec.url.host.upper()}/PREFIX. The address of the service and its "
-            "credentials are separate settings"
+            f"expected {scheme}://{spec.url.host.upper()}/PREFIX. The service endpoint and credentials are "
+            "separate settings"
         )
     prefix = path.strip("/")
     if re.search(r"[%#\\]|//|(^|/)\.\.?(/|$)", prefix) or not prefix.isprintable():
-        raise ValueError("the prefix may not have %, #, \\, //, control characters, or the segments . and ..")
+        raise ValueError(
+            "the prefix must not contain %, #, \\, //, control characters, or the segments . and .."
+        )
     return spec, {spec.url.host: host, spec.url.path: prefix}
 
 
@@ -117,7 +121,7 @@ def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes:
     from bleepstore.plugin import Context
 
     if writes and (database := database_path(settings)) is not None and is_trial(database):
-        raise ConfigError(f"{database.parent}: {IS_TRIAL}, which changes no backups")
+        raise ConfigError(f"{database.parent}: {IS_TRIAL}, which cannot change backups")
     installed = [one for specs in hook.bleepstore_storage_backends() for one in specs]
     try:
         spec, values = read_url(url, installed, settings.plugins.disabled)

@@ -21,7 +21,7 @@ from bleepstore.settings import AccessKeySettings, ConfigError, GroupSettings, I
 
 INLINE_POLICY = "configuration"
 """Name of the inline policy with the setting ``policy`` of a user or a group."""
-NAME_RULE = "a name has 1 to 128 letters, digits and _ + = , . @ -"
+NAME_RULE = "a name must have 1 to 128 letters, digits and _ + = , . @ -"
 
 
 class Grants(NamedTuple):
@@ -54,7 +54,7 @@ def check_users(settings: Settings, where: Callable[..., str]) -> None:
             _check_rights(user, ("users", f"[{n}]"), settings)
             for m, name in enumerate(user.groups):
                 if name not in settings.groups:
-                    text = f"the setting `groups` has no group of this name{nearest(name, settings.groups)}"
+                    text = f"the setting `groups` has no group with this name{nearest(name, settings.groups)}"
                     raise _Invalid(("users", f"[{n}]", "groups", f"[{m}]"), text)
     except _Invalid as error:
         raise ConfigError(f"{where(*error.at)}: {error}") from None
@@ -125,7 +125,7 @@ def _check_names(settings: Settings) -> None:
             if at[0] != "users" or at[-1] == "name":
                 raise _Invalid(at, NAME_RULE)
             _check_rule(at, check_access_key, name)
-            raise _Invalid(at, f"cannot be the name of the user, because {NAME_RULE}; set `name` too")
+            raise _Invalid(at, f"cannot be the user name, because {NAME_RULE}; set `name` too")
         other = taken.setdefault((at[0], name.lower()), dotted(at[:2]))
         if other != dotted(at[:2]):
             raise _Invalid(at, f"the name {name} is already used by {other}")
@@ -142,13 +142,13 @@ def _check_keys(settings: Settings) -> None:
     taken = {
         account.access_key: f"the account auth.users[{n}]" for n, account in enumerate(settings.auth.users)
     }
-    taken[settings.auth.access_key] = "the first account"
+    taken[settings.auth.access_key] = "the root account"
     for n, user in enumerate(settings.users):
         entry = ("users", f"[{n}]")
         if len(user.key_pairs) > iam_rules.MAX_ADDED_KEYS:
             raise _Invalid((*entry, "keys"), f"a user can have at most {iam_rules.MAX_ADDED_KEYS} keys")
         if sum(len(key.policy or "") for key in user.keys) > iam_rules.MAX_KEY_POLICIES:
-            text = f"their policies together may have at most {iam_rules.MAX_KEY_POLICIES} characters"
+            text = f"their policies can total at most {iam_rules.MAX_KEY_POLICIES} characters"
             raise _Invalid((*entry, "keys"), text)
         for m, key in enumerate(user.key_pairs):
             at = (*entry, "keys", f"[{m - 1}]") if m else entry
@@ -172,7 +172,7 @@ def _check_key(key: AccessKeySettings, at: KeyPath) -> None:
 
 def _check_policy(document: str, at: KeyPath, limit: int) -> None:
     if sum(map(len, document.split())) > limit:
-        raise _Invalid(at, f"the policy may have at most {limit} characters without white space")
+        raise _Invalid(at, f"the policy may have at most {limit} characters excluding whitespace")
     if fault := policy_fault(document):
         raise _Invalid(at, fault)
 

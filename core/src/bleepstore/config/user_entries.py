@@ -32,7 +32,7 @@ from bleepstore.settings import (
 
 SHORT_FORM = (
     "expected ACCESS_KEY:SECRET_KEY:RIGHTS, such as app:SECRET:read-write:lake+read-only:logs; if the secret "
-    "key has a colon or a comma, write the user as {access_key: ..., secret_key: ..., rights: [...]}"
+    "key contains a colon or a comma, write the user as {access_key: ..., secret_key: ..., rights: [...]}"
 )
 _STRUCTURED = re.compile(r"\s*(\[|\{|-\s|---)")
 """The beginning of a text in JSON or YAML."""
@@ -104,7 +104,7 @@ def _short_user(text: str, place: Place) -> IamUserSettings:
 
 def _key(value: Any, place: Place) -> AccessKeySettings:
     key = AccessKeySettings(**_with_key_pair(_fields(value, AccessKeySettings, place), place))
-    for name, result in ("expires", "never expires"), ("policy", "has all rights of its user"):
+    for name, result in ("expires", "never expires"), ("policy", "has all of its user's permissions"):
         if name in value and not getattr(key, name):
             place.inside(name).warn(f"is empty, so the key {result}")
     return key
@@ -144,7 +144,7 @@ def _with_key_pair(fields: dict[str, Any], place: Place) -> dict[str, Any]:
 
 def _text(value: Any, place: Place) -> str:
     if not isinstance(value, str):
-        raise place.error("expected a text (put numbers in quotes)")
+        raise place.error("expected a string (put numbers in quotes)")
     text: str = convert(value, str, place)
     return text
 
@@ -176,8 +176,8 @@ def _right(value: Any, place: Place) -> str:
     name, target = next(iter(value.items()), ("", None))
     if len(value) != 1 or name not in RIGHTS or not isinstance(target, str) or not target:
         raise place.error(
-            "expected a text such as read-write:lake, one for each right; YAML reads a colon before a space "
-            "or a line end as a section"
+            "expected a string such as read-write:lake, one for each permission; YAML reads a colon before a "
+            "space or a line end as a section"
         )
     return f"{name}:{target}"
 

@@ -68,7 +68,7 @@ def _check_server(settings: Settings, where: Where) -> None:
     tls = settings.server.tls
     if not server.region or not _is_token(server.region):
         # The region is part of the scope of every signature, where slashes separate the parts.
-        raise ConfigError(f"{where('server', 'region')}: must be a name without spaces, commas and slashes")
+        raise ConfigError(f"{where('server', 'region')}: must be a name without spaces, commas or slashes")
     for n, proxy in enumerate(server.trusted_proxies):
         try:
             ipaddress.ip_network(proxy, strict=False)
@@ -94,7 +94,7 @@ def _check_server(settings: Settings, where: Where) -> None:
 def _check_for_tests(settings: Settings, where: Where) -> None:
     server = settings.server
     if server.for_tests and server.workers not in ("auto", 1):
-        raise ConfigError(f"{where('server', 'workers')}: a server with --for-tests has one worker")
+        raise ConfigError(f"{where('server', 'workers')}: a server with --for-tests can have only one worker")
     if settings.storage.cold_classes == "archive" and not server.for_tests:
         raise ConfigError(
             f"{where('storage', 'cold_classes')}: 'archive' needs --for-tests; other servers can use 'accept'"
@@ -115,7 +115,7 @@ def check_leniency(settings: Settings, where: Where) -> None:
         address = read_address(host)
         if host != "localhost" and not (address and address.is_loopback):
             raise ConfigError(
-                f"{where(*name)}: a lenient server accepts any keys, so it must listen on a loopback "
+                f"{where(*name)}: a lenient server accepts any credentials, so it must listen on a loopback "
                 f"address, not on {host!r}: use 127.0.0.1, or remove --lenient (server.lenient)"
             )
 
@@ -165,7 +165,7 @@ def _check_encryption(settings: Settings, where: Where) -> None:
             if name:
                 key_name(name)
         except UnknownKey:
-            text = "the name of a key has letters, digits and _ . - /"
+            text = "a key name can contain only letters, digits and _ . - /"
             raise ConfigError(f"{where('encryption', *at)}: {name!r}: {text}") from None
     if encryption.root_key:
         try:

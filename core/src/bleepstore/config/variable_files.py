@@ -99,7 +99,7 @@ def _mistakes_in(written: str, value: str) -> list[str]:
         return [COMMENT_AT_END]
     mistakes = [text for _, text in key_mistakes(value, is_parsed=value != written and "${" not in value)]
     if not mistakes and value == written and value.startswith(("'", '"')):
-        return ["the value does not end with its opening quote, so the quote is part of it"]
+        return ["the value has no matching closing quote, so the opening quote is part of it"]
     return mistakes
 
 
@@ -132,5 +132,5 @@ def minio_warnings(environ: Mapping[str, str], others: Iterable[str]) -> tuple[s
             else:
                 files.secret(variable, path)
         except ConfigError as error:
-            errors.append(f"{error}; `bleepstore server` does not start with this file")
+            errors.append(f"{error}; `bleepstore server` will not start with this file")
     return (*errors, *files.warnings(others))

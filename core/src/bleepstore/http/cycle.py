@@ -208,7 +208,7 @@ class RequestCycle:
             if not self.response_complete and not self.disconnected:
                 # After a failed write, ``disconnected`` is only set in the next turn of the loop.
                 if not self._connection.transport.is_closing():
-                    log.error("The application returned without completing its reply.")
+                    log.error("The application returned without completing its response.")
                 self._connection.transport.abort()
         except ReplyCut:  # before its base class ClientGone, because an abort discards unsent bytes
             self._connection.transport.close()
@@ -344,7 +344,7 @@ class RequestCycle:
     def begin(self, status: int, lines: bytes, length: int | None, *, close: bool = False) -> None:
         """Prepare the head of the reply. It is sent with the first piece; see ``ReplyWriter.begin``."""
         if self.response_started:
-            raise RuntimeError("a reply was begun twice")
+            raise RuntimeError("a response was started twice")
         if close or (self.more_body and not self._may_discard_rest()):
             self.keep_alive = False
 
@@ -414,7 +414,7 @@ class RequestCycle:
             if data or self._head:
                 self._write(data)
             if self._reply_left:
-                raise RuntimeError("the reply is shorter than its Content-Length")
+                raise RuntimeError("the response is shorter than its Content-Length")
 
         self.response_complete = True
         if self._waiter is not None:
@@ -439,14 +439,14 @@ class RequestCycle:
         if self.disconnected:
             raise ClientGone
         if self.response_complete:
-            raise RuntimeError("a message was sent after the reply was complete")
+            raise RuntimeError("a message was sent after the response was complete")
 
     def _write(self, data: bytes) -> None:
         """Write ``data``, after the head if that is not sent yet."""
         if self._reply_left is not None:
             self._reply_left -= len(data)
             if self._reply_left < 0:
-                raise RuntimeError("the reply is longer than its Content-Length")
+                raise RuntimeError("the response is longer than its Content-Length")
         if self._chunked and data:  # an empty chunk would end the reply
             data = b"%x\r\n%b\r\n" % (len(data), data)
 
@@ -488,5 +488,5 @@ class RequestCycle:
         joined = b"".join(lines)
         has_extra_breaks = joined.count(b"\n") != line_count or joined.count(b"\r") != line_count
         if has_extra_breaks or b"\0" in joined:
-            raise RuntimeError("a header value has a line break or a null")
+            raise RuntimeError("a header value contains a line break or a null byte")
         self.begin(message["status"], joined, length, close=close)

@@ -56,8 +56,8 @@ FOREIGN_CLASSES = frozenset(
 )
 """The other classes in botocore's model. Only a lenient server for tests accepts them."""
 COLD_CLASSES = (
-    "this server has no archive. With storage.cold_classes: accept it keeps the name of the class, and the "
-    "object can be read at once"
+    "this server has no archive tier. Set storage.cold_classes: accept to record the class as a label; the "
+    "object stays readable without a restore"
 )
 
 UNSUPPORTED = frozenset(

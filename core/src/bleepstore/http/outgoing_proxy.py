@@ -17,8 +17,8 @@ from bleepstore.secret import SecretUrl
 
 ENVIRONMENT = "environment"
 PROXY_HELP = (
-    "An HTTP proxy as http://USER:PASSWORD@HOST:PORT, or 'environment' for that of HTTPS_PROXY, HTTP_PROXY "
-    "and NO_PROXY. By default the connection is direct."
+    "HTTP proxy, as http://USER:PASSWORD@HOST:PORT, or 'environment' to use HTTPS_PROXY, HTTP_PROXY and "
+    "NO_PROXY. By default, no proxy is used."
 )
 _EXPECTED = "an address such as http://proxy.example.com:3128, with a percent-encoded user name and password"
 
@@ -66,16 +66,16 @@ class Proxy:
         if not (
             reply.startswith(b"HTTP/1.") and reply.endswith(b"\r\n\r\n") and words[1:] and words[1].isdigit()
         ):
-            raise ProxyError(f"the proxy {self} does not answer CONNECT with HTTP")
+            raise ProxyError(f"the proxy {self} did not send an HTTP response to CONNECT")
         if not 200 <= int(words[1]) < 300:
             raise self.refusal(int(words[1]))
 
     def refusal(self, status: int) -> ProxyError:
         """The error for a status of the proxy. Its page is not quoted, because it may name the user."""
         if status != 407:
-            return ProxyError(f"the proxy {self} refuses the connection with HTTP {status}")
+            return ProxyError(f"the proxy {self} refused the connection with HTTP {status}")
         if self.headers:
-            return ProxyError(f"the proxy {self} refuses the user name or password (HTTP 407)")
+            return ProxyError(f"the proxy {self} rejected the user name or password (HTTP 407)")
         return ProxyError(f"the proxy {self} needs a user name and password in its address (HTTP 407)")
 
     def unreachable(self, error: OSError) -> ProxyError:
@@ -84,7 +84,7 @@ class Proxy:
             return error
         if isinstance(error, ConnectionRefusedError):
             return ProxyError(f"no proxy is running at {self}")
-        reason = "it takes too long" if isinstance(error, TimeoutError) else error.strerror or error
+        reason = "timed out" if isinstance(error, TimeoutError) else error.strerror or error
         return ProxyError(f"the proxy {self} cannot be reached: {reason}")
 
 

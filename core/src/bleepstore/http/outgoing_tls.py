@@ -35,20 +35,20 @@ def load_certificate(context: SSLContext, certificate: Path, key: Path | None) -
         trust(SSLContext(PROTOCOL_TLS_CLIENT), certificate)
         key, reason = key or certificate, getattr(error, "reason", None) or ""
         if reason.startswith(("EE_", "CA_")):  # a short key or a weak digest
-            raise UnusableFile(certificate, f"OpenSSL refuses this certificate: {reason}") from error
+            raise UnusableFile(certificate, f"OpenSSL rejected this certificate: {reason}") from error
         raise UnusableFile(key, _key_fault(key, certificate, reason)) from error
 
 
 def _key_fault(key: Path, certificate: Path, reason: str) -> str:
     if reason.endswith(("_MISMATCH", "NO_CERTIFICATE_ASSIGNED")):  # the second: a key of another type
-        return f"is not the key of the certificate {certificate}"
+        return f"does not match the certificate {certificate}"
     try:
         content = b"" if key.is_fifo() else key.read_bytes()  # reading a pipe would wait for its writer
     except OSError as error:
         return str(error.strerror)
     if b"ENCRYPTED" in content:
         return "is encrypted; remove its passphrase with `openssl pkey`"
-    return "contains no private key in the format PEM"
+    return "contains no private key in PEM format"
 
 
 def trust(context: SSLContext, file: Path | str) -> None:
@@ -56,7 +56,7 @@ def trust(context: SSLContext, file: Path | str) -> None:
     try:
         context.load_verify_locations(file)
     except SSLError as error:
-        raise UnusableFile(file, "contains no certificate in the format PEM") from error
+        raise UnusableFile(file, "contains no certificate in PEM format") from error
     except OSError as error:
         raise UnusableFile(file, str(error.strerror)) from error
 
@@ -101,13 +101,13 @@ def certificate_fault(error: BaseException) -> str | None:
     refused = f"certificate verify failed: {getattr(error, 'verify_message', '')}. Python 3.13 and later"
     if code in _AUTHORITY_CODES:
         return (
-            f"{refused} refuse such an authority. Create its certificate again with the same key and name, "
-            "by `openssl req -x509 -key ca.key -subj /CN=NAME -days 3650 "
-            "-addext keyUsage=critical,keyCertSign,cRLSign -out ca.pem`, and use this file as ca_file"
+            f"{refused} reject such a certificate authority. Create its certificate again with the same key "
+            "and name, using `openssl req -x509 -key ca.key -subj /CN=NAME -days 3650 -addext "
+            "keyUsage=critical,keyCertSign,cRLSign -out ca.pem`, and use this file as ca_file"
         )
     if code == _MISSING_AUTHORITY_KEY_IDENTIFIER:
         return (
-            f"{refused} refuse such a certificate. Sign the server's certificate again, with the line "
-            "authorityKeyIdentifier=keyid in the file of `openssl x509 -req -extfile FILE`"
+            f"{refused} reject such a certificate. Sign the server's certificate again, with the line "
+            "authorityKeyIdentifier=keyid in the file passed to `openssl x509 -req -extfile FILE`"
         )
     return None

@@ -80,7 +80,7 @@ class VerifiedBody(Body):
 
     def _final_digests(self) -> Digests:
         if self._digests is None or not self._ended:
-            raise RuntimeError("the body has not been read to its end")
+            raise RuntimeError("the body has not been read completely")
         return self._digests
 
 
@@ -368,7 +368,7 @@ class RequestBody(VerifiedBody):
     def _begin(self, limit: int, *, needs_length: bool) -> Digests:
         """Check the headers before the first byte is read, and create the digests."""
         if self._begun:
-            raise RuntimeError("a body is read once")
+            raise RuntimeError("a body can be read only once")
 
         headers = self._headers
         if self._sha256.startswith("STREAMING-"):

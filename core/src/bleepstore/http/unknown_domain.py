@@ -13,8 +13,8 @@ from bleepstore.exchange import Exchange
 from bleepstore.http.address import hostname
 
 ADVICE = (
-    "If the host name begins with the bucket, configure the client for path-style addressing, or add the "
-    "rest of the host name to the server's setting server.domains."
+    "If the host name begins with the bucket name, configure the client for path-style addressing, or add "
+    "the rest of the host name to the server's setting server.domains."
 )
 MIN_BUCKET_LENGTH = 3
 
@@ -31,7 +31,9 @@ def refuse_listing_without_bucket(x: Exchange) -> None:
     is_listing = not _LISTING_PARAMETERS.isdisjoint(x.query)
     may_be_listing = not _AMBIGUOUS_PARAMETERS.isdisjoint(x.query)
     if is_listing or (may_be_listing and _host_may_name_bucket(x)):
-        raise S3Error("InvalidRequest", f"This request lists objects, but names no bucket. {ADVICE}")
+        raise S3Error(
+            "InvalidRequest", f"This request lists objects, but does not specify a bucket. {ADVICE}"
+        )
 
 
 def may_explain_error(x: Exchange) -> bool:

@@ -103,7 +103,7 @@ def _read(path: Path) -> tuple[int, bytes]:
         port, secret = file.read(1024).decode().split()
         if is_locked(file) and len(secret) == 4 * HALF and 0 < int(port) < 1 << 16:
             return int(port), bytes.fromhex(secret)
-    raise ConnectionRefusedError(errno.ECONNREFUSED, "no server listens", str(path))
+    raise ConnectionRefusedError(errno.ECONNREFUSED, "no server is listening", str(path))
 
 
 async def _expect(connection: socket.socket, half: bytes) -> None:

@@ -170,7 +170,7 @@ class Area(HashableValue):
         for slot in range(first, self.slots):
             if self._lock(slot):
                 return slot
-        raise OSError("all slots of the shared memory are taken")
+        raise OSError("all shared memory slots are in use")
 
     def is_taken(self, slot: int) -> bool:
         """Whether another living process has the slot. Do not ask for the slot of this process."""

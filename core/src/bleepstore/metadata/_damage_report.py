@@ -20,9 +20,9 @@ def damaged_metadata(finding: str) -> Problem:
         severity="critical",
         text=f"The metadata database is damaged, so objects may be hidden or unreadable: {finding[:300]}",
         remedy=(
-            "Stop the server, run `bleepstore salvage DIR NEW --backup BACKUP`, and serve NEW. A node of a "
-            "cluster copies the database from the other nodes automatically. For a gateway or a served "
-            "folder, restore a backup of the metadata instead."
+            "Stop the server, run `bleepstore salvage DIR NEW --backup BACKUP`, and serve NEW. A cluster "
+            "node copies the database from the other nodes automatically. For a gateway or a served folder, "
+            "restore a backup of the metadata instead."
         ),
         fails_requests=True,
     )

@@ -12,7 +12,7 @@ BACKUP_MARKER = "bleepstore-backup"
 """Name of a file that marks a folder as a backup: only the next backup writes there."""
 MAX_SMALL_FILE = 8 * 1024 * 1024
 """Maximum size of each file that is read into memory, such as ``notes.json``."""
-IS_TRIAL = "this store is a trial (restore --trial)"
+IS_TRIAL = "this store is a test restore (restore --trial)"
 """The beginning of each refusal in a test restore."""
 
 
@@ -34,8 +34,8 @@ def check_own_objects(database: Path, objects: Path | None) -> None:
     own = database.parent / "objects"
     if objects is not None and os.path.realpath(objects) != os.path.realpath(own):
         raise ConfigError(
-            f"storage.local.root_dir: a trial keeps its objects in {own}, and must not use {objects}: "
-            "name its data directory on the command line, or remove this setting"
+            f"storage.local.root_dir: a test restore keeps its objects in {own}, and must not use {objects}: "
+            "specify its data directory on the command line, or remove this setting"
         )
 
 

@@ -198,15 +198,13 @@ def _failed(runs: Sequence[BackupRun]) -> Problem:
     # A command that was refused for its destination would be refused again.
     is_folder = PurePath(last.place).is_absolute() and not last.place.startswith("//")
     is_target = re.match(r"(?!https?:|ssh:|sftp:|rsync:|smb:|nfs:|ftps?:)\w+://", last.place) is not None
-    remedy = (
-        f"Correct the cause, and run `{last.command}`." if is_folder or is_target else "Back up to a folder."
-    )
+    remedy = f"Fix the cause, and run `{last.command}`." if is_folder or is_target else "Back up to a folder."
     cause = cause_of(last) if is_target else last.failure.rstrip(".")
     return Problem(
         kind="backup-failed",
         subject=last.place,
         severity="warning",
-        text=f"The backup to {last.place} of {format_time(last.began)} has failed: {cause}.",
+        text=f"The backup to {last.place} at {format_time(last.began)} failed: {cause}.",
         remedy=f"{take_over_remedy(last) or remedy} {_how_to_end(last)}",
         since=runs[0].finished or runs[0].began,
     )
@@ -229,8 +227,8 @@ def _overdue(runs: Sequence[BackupRun], unrecorded: int, *, is_running: bool) ->
         kind="backup-overdue",
         severity="warning",
         text=(
-            f"There was a backup{where} at least every {seconds_in_words(longest / 1000)}, but none has been "
-            f"completed since that of {format_time(last.began)} in {last.place}."
+            f"There was a backup{where} at least every {seconds_in_words(longest / 1000)}, but none has "
+            f"completed since the one at {format_time(last.began)} in {last.place}."
         ),
         remedy=f"Check the timer or the cron job, and run `{last.command}`. {_how_to_end(last)}",
         since=due,
@@ -238,4 +236,4 @@ def _overdue(runs: Sequence[BackupRun], unrecorded: int, *, is_running: bool) ->
 
 
 def _how_to_end(run: BackupRun) -> str:
-    return f"If backups to this place have ended on purpose, run `{run.command} --ended`."
+    return f"If you stopped backing up to this location on purpose, run `{run.command} --ended`."

@@ -49,18 +49,18 @@ class Target:
 
     def failure(self, first: BackupRun, last: BackupRun) -> Problem:
         """Describe the runs from ``first`` to ``last``, which have failed since the last complete one."""
-        state = "This server has made no backup there yet."
+        state = "This server has not made a backup there yet."
         if self.saved is not None:
-            state = f"The newest backup there is of {format_time(self.saved.newest)}."
+            state = f"The newest backup there is from {format_time(self.saved.newest)}."
         command = self._schedules.get(self.node_of(last), self.schedule).command
         return Problem(
             kind="backup-failed",
             subject=self.place,
             severity="warning",
-            text=f"The backup to {self.place} of {format_time(last.began)} has failed: {cause_of(last)}. "
+            text=f"The backup to {self.place} at {format_time(last.began)} failed: {cause_of(last)}. "
             + state,
             remedy=take_over_remedy(last)
-            or f"Correct the cause. The server tries again; to try now, run `{command}`.",
+            or f"Fix the cause. The server will retry; to retry now, run `{command}`.",
             since=first.finished or first.began,
         )
 
@@ -86,7 +86,7 @@ class Target:
         else:
             grace = max(self.pause // 2, MINUTE) + (max(self.pause, HOUR) if self.running else 0)
             due = max(due, max(self.current_at, self.saved.finished) + self.pause + grace)
-            state = f"the newest one is of {format_time(self.saved.newest)}"
+            state = f"the newest one is from {format_time(self.saved.newest)}"
         if now < due:
             return None
         every = seconds_in_words(self.pause / 1000) + (self.schedule.at and f" at {self.schedule.at}")
@@ -106,10 +106,10 @@ class Target:
         command = self._schedules[self._node_for_remedy()].command
         if others := [node.node for node in self._nodes if node.answers and node.node not in self._schedules]:
             return (
-                "Any node can get this task, so each needs this release and the same section `backup`: "
-                f"change {', '.join(sorted(others))}. Until then, run `{command}`."
+                "Any node can be assigned this task, so each needs this release and the same `backup` "
+                f"section: change {', '.join(sorted(others))}. Until then, run `{command}`."
             )
-        return f"Read the log of the server, and run `{command}`."
+        return f"Check the server log, and run `{command}`."
 
     def _not_shared(self) -> Problem | None:
         marks = {node: one.mark for node, one in self._schedules.items() if one.mark is not None}
@@ -121,8 +121,9 @@ class Target:
             subject=self.place,
             severity="warning",
             text=(
-                f"{self.place} is another folder on {', '.join(others)} than on {self.node_of(self.saved)}, "
-                "which has made the newest backup. So the backups will be spread over the nodes."
+                f"{self.place} is a different folder on {', '.join(others)} than on "
+                f"{self.node_of(self.saved)}, which made the newest backup, so the backups will be spread "
+                "over the nodes."
             ),
             remedy="Mount one shared folder at this path on all nodes, or set backup.to to a bucket.",
         )
@@ -163,7 +164,7 @@ class Target:
             ("checked_timestamp_seconds", saved.checked / 1000, "The last check of the files"),
             ("pause_seconds", self.pause / 1000, "The time between two backups"),
             ("running", int(self.running is not None), "1 during a run"),
-            ("failed", int(self.failed is not None), "1 if the last run has failed"),
+            ("failed", int(self.failed is not None), "1 if the last run failed"),
         ):
             yield MetricFamily(
                 name=f"bleepstore_backup_target_{name}",
@@ -190,10 +191,10 @@ def findings(run: BackupRun) -> Iterator[Problem]:
             kind="backup-damaged",
             subject=run.place,
             severity="warning",
-            text=f"The check of the backups at {run.place} has found faults. {run.findings}",
+            text=f"The check of the backups at {run.place} found faults. {run.findings}",
             remedy=(
-                f"Check the disks of the target and who can write there, and run `{command}`. The problem "
-                f"ends with the first run after the faults are fixed: `{run.command}`."
+                f"Check the target's disks and who can write there, and run `{command}`. The problem clears "
+                f"on the first run after the faults are fixed: `{run.command}`."
             ),
             since=run.checked,
         )
@@ -204,7 +205,7 @@ def findings(run: BackupRun) -> Iterator[Problem]:
             severity="warning",
             text=f"The backups at {run.place} had lost files. {run.resent}",
             remedy=(
-                f"Remove the cause, and run `{command}`. The problem ends if this check passes, or after "
+                f"Fix the cause, and run `{command}`. The problem clears if this check passes, or after "
                 "three days without another loss."
             ),
         )

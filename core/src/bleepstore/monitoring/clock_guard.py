@@ -190,20 +190,20 @@ def _problem(record: ClockRecord, now: int) -> Problem:
         jump = seconds_in_words(abs(now - record.time) / 1000)
         way = "after" if now > record.time else "before"
         cause = (
-            f"the clock shows {format_time(now)}, which is {jump} {way} the last time that the store knows "
+            f"the clock shows {format_time(now)}, which is {jump} {way} the last time recorded in the store "
             f"({format_time(record.time)})"
         )
         remedy = (
-            "If the clock is wrong, correct it. If it is right, for example after a long stop, see what "
+            "If the clock is wrong, correct it. If it is right, for example after a long downtime, see what "
             f"would expire with `bleepstore lifecycle BUCKET`, and {confirm}."
         )
     else:
         date = format_time((record.behind or 0) + HOUR)
-        cause = f"the clock showed {date} for a while, and objects may have this time"
+        cause = f"the clock showed {date} for a while, and objects may have this timestamp"
         remedy = (
             "See what would expire with `bleepstore lifecycle BUCKET`. Objects, older versions, deletions "
-            "and locks of that time look old: upload or restore those that you need, and extend their "
-            f"retentions. Then {confirm}."
+            "and locks from that time look old: upload or restore those that you need, and extend their "
+            f"retention periods. Then {confirm}."
         )
-    text = f"Expiry is paused, because {cause}. No objects, older versions, uploads or waiting events expire."
+    text = f"Expiry is paused, because {cause}. No objects, older versions, uploads or pending events expire."
     return Problem(kind="clock-jumped", severity="warning", text=text, remedy=remedy)

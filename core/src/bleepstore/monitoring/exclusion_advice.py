@@ -12,7 +12,7 @@ from bleepstore.storage.file_names import OURS
 
 MAX_CHARACTERS = 1500
 """Longer advice leaves out names, because the remedy of a problem would be cut."""
-MACOS_PRIVACY = "macOS protects some folders unless the terminal has Full Disk Access in the System Settings"
+MACOS_PRIVACY = "macOS protects some folders unless the terminal has Full Disk Access in System Settings"
 
 
 def pattern_for(name: str) -> str:
@@ -53,7 +53,7 @@ def how_to_exclude(
         return ""
     total = total or len(paths)
     if covered < total:
-        return f"{_advice(patterns)}. These names are for only {covered} of the {total:,} unreadable paths"
+        return f"{_advice(patterns)}. These names cover only {covered} of the {total:,} unreadable paths"
     return _advice(patterns)
 
 

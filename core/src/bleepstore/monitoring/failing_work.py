@@ -200,8 +200,9 @@ def report_crash(
         subject=task,
         severity="warning",
         # Only the type, because the message of a plugin's error can contain a secret.
-        text=f"The background task {task} keeps failing with {type(cause).__name__}. Its work is not done.",
-        remedy="Correct the error that the server's log shows. The task is restarted automatically.",
+        text=f"The background task {task} keeps failing with {type(cause).__name__}. Its work is not being "
+        "done.",
+        remedy="Fix the error shown in the server log. The task is restarted automatically.",
     )
     # A single server stores nothing, because the document could raise its feature level.
     is_of_store = per == "store" and services.metadata.replicated

@@ -45,7 +45,7 @@ NO_ROUND = Problem(
     kind="checks-stopped",
     severity="critical",
     text="The process that checks this server does not answer, so this list may be incomplete.",
-    remedy="Read the log of the server, and restart it.",
+    remedy="Check the server log, then restart the server.",
 )
 
 log = logging.getLogger("bleepstore.problems")
@@ -241,14 +241,12 @@ class ProblemMonitor:
             log.debug("check %s keeps its last result: %s", check.name, outage)
         except Exception as error:
             log.debug("check %s failed", check.name, exc_info=True)
-            reason = (
-                "it does not end" if isinstance(error, TimeoutError) else f"{type(error).__name__}: {error}"
-            )
+            reason = "it timed out" if isinstance(error, TimeoutError) else f"{type(error).__name__}: {error}"
             failed = Problem(
                 kind="check-failed",
                 subject=check.name,
                 severity="warning",
-                text=f"The check {check.name} fails, so this list may be incomplete: {reason}",
+                text=f"The check {check.name} is failing, so this list may be incomplete: {reason}",
                 remedy="Run `bleepstore admin log-level debug` and read the traceback in the log.",
             )
             known = (one for one in self._results.get(position, ()) if one.kind != failed.kind)
@@ -260,8 +258,8 @@ class ProblemMonitor:
         try:
             await self._services.metadata.check()
         except (MetadataBusy, MetadataUnavailable) as fault:
-            text = f"Requests fail: {fault}."
-            remedy = "Read the cause in the log of the server."
+            text = f"Requests are failing: {fault}."
+            remedy = "Check the server log for the cause."
             return (
                 Problem(kind=METADATA, severity="critical", text=text, remedy=remedy, fails_requests=True),
             )
@@ -288,7 +286,7 @@ class ProblemMonitor:
                 Problem(kind=STORAGE, severity="critical", text=text, remedy=remedy, fails_requests=True),
             )
         except Exception:  # for example an unrelated method ``check`` in a backend for an earlier release
-            log.debug("the storage cannot be asked", exc_info=True)
+            log.debug("cannot query the storage", exc_info=True)
         return ()
 
     def _with_times(self, node: NodeStatus) -> NodeStatus:

@@ -21,7 +21,7 @@ RESTART_NEEDED = Problem(
     kind="restart-needed",
     severity="critical",
     text="BleepStore was upgraded or removed while the server was running. Operations and background tasks "
-    "that it has not used since its start fail.",
+    "that it has not used since startup will fail.",
     remedy="Restart the server.",
 )
 

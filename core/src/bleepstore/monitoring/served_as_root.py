@@ -5,10 +5,10 @@ from __future__ import annotations
 from bleepstore.interprocess import system
 
 ROOT_WARNING = (
-    "The server runs as root, so the owners and modes of files protect nothing: clients can read each user's "
-    "files in the buckets, such as .ssh/id_ed25519, and replace them unless the folder is read-only. Run the "
-    "server as a user who may use only the files to serve, and give that user the data directory and the key "
-    "file."
+    "The server runs as root, so file owners and modes protect nothing: clients can read every user's files "
+    "in the buckets, such as .ssh/id_ed25519, and replace them unless the folder is read-only. Run the "
+    "server as a user who can access only the files to serve, and give that user the data directory and the "
+    "key file."
 )
 
 

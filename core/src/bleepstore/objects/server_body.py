@@ -60,7 +60,7 @@ class RunningDigests:
         if MD5.fullmatch(etag) and self.md5 != etag:
             return f"the data has the MD5 {self.md5} instead of the ETag {etag}"
         if checksum is not None and self._algorithm == checksum.algorithm and self.checksum != checksum:
-            return f"the data does not have the {checksum.algorithm} {checksum.value}"
+            return f"the data does not match the {checksum.algorithm} {checksum.value}"
         return None
 
 

@@ -345,7 +345,7 @@ class ObjectStore(ABC):
 
     def check_encryption(self, algorithm: str) -> None:
         """Check that the store supports this encryption. Raises S3Error NotImplemented."""
-        message = f"The storage backend or the metadata engine of this server does not support {algorithm}."
+        message = f"The storage backend or the server's metadata engine does not support {algorithm}."
         raise S3Error("NotImplemented", message, Header="x-amz-server-side-encryption")
 
     async def choose_encryption(

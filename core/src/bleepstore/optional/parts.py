@@ -72,7 +72,7 @@ FEATURES = (
         "access_log",
         subresources=("logging",),
         documents=("logging",),
-        when_off="Requests are not logged, and no lines are written into buckets.",
+        when_off="Requests are not logged, and no access logs are written to buckets.",
     ),
     Part(
         "analytics",
@@ -99,7 +99,7 @@ FEATURES = (
         subresources=("lifecycle",),
         admin_paths=("buckets/*/lifecycle", "buckets/*/lifecycle/object", "buckets/*/keep-deleted"),
         documents=("lifecycle", "keep-deleted"),
-        when_off="No objects or versions expire, also not the deleted objects that keep_deleted keeps.",
+        when_off="No objects or versions expire, including the deleted objects retained by keep_deleted.",
     ),
     Part(
         "notifications",
@@ -110,7 +110,7 @@ FEATURES = (
         admin_paths=("events/targets", "events/targets/*/test"),
         documents=("notification",),
         failure_kinds=("notification-target-failing",),
-        when_off="No notifications are sent. Waiting events are dropped after events.keep_days.",
+        when_off="No notifications are sent. Pending events are dropped after events.keep_days.",
     ),
     Part(
         "replication",
@@ -132,7 +132,7 @@ FEATURES = (
         "snapshots",
         commands=("fork", "snapshot"),
         admin_paths=("buckets/*/snapshots", "buckets/*/snapshots/*", "buckets/*/forks", "buckets/*/forks/*"),
-        when_off="Their snapshots keep their space, but cannot be read. These buckets cannot be deleted.",
+        when_off="Their snapshots still use space, but cannot be read. These buckets cannot be deleted.",
     ),
     Part(
         "undo",

@@ -321,7 +321,7 @@ def _check_owner(x: Exchange, bucket: BucketRecord, header: str) -> None:
     is_mocked = expected == MOCK_ACCOUNT and bucket.owner == x.services.accounts.first.id
     if is_mocked and is_lenient(x.services):
         return
-    raise access_denied(f"{header} does not name the account that owns the bucket")
+    raise access_denied(f"{header} does not match the account that owns the bucket")
 
 
 def check_payer(x: Exchange, bucket: BucketRecord) -> None:
@@ -573,7 +573,7 @@ def denied(x: Exchange, headers: Mapping[str, str] | None = None, hidden: str = 
     """
     message = refusal_message(x.identity, x.refusal)
     if x.identity.service is not None:  # the server itself is the caller
-        message = f"The destination refuses the replica: {x.refusal}"
+        message = f"The destination rejected the replica: {x.refusal}"
 
     error = DeniedAccess("AccessDenied", message, headers=headers)
     error.evidence = evidence_of(x)

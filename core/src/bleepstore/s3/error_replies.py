@@ -46,18 +46,21 @@ ACCOUNT_ID = "x-amz-account-id"
 CONTROL_PATH = "/v20180820/"
 """A request with this path and the header ACCOUNT_ID is for S3 Control, whatever bucket its host names."""
 NOT_MOUNTED = (
-    "The served folder, or a folder in it, seems not to be mounted. Nothing was changed. Ask the operator of "
-    "the server to look at `bleepstore status`."
+    "The served folder, or a folder in it, does not appear to be mounted. Nothing was changed. Ask the "
+    "server's operator to check `bleepstore status`."
 )
 DAMAGED_METADATA = (
-    "The metadata that this request needs is damaged. Nothing was changed. Ask the operator of the server to "
-    "look at `bleepstore status`, and to run `bleepstore salvage DIR NEW --backup BACKUP`."
+    "The metadata that this request needs is damaged. Nothing was changed. Ask the server's operator to "
+    "check `bleepstore status`, and to run `bleepstore salvage DIR NEW --backup BACKUP`."
 )
 READ_ONLY = "Access Denied because the folder is served read-only."
-TRIAL = "Access Denied because this store is a trial (restore --trial), which only reads its folder or cloud."
+TRIAL = (
+    "Access Denied because this store is a test restore (restore --trial), which only reads its folder or "
+    "cloud."
+)
 FILE_REFUSED = (
-    "The file system denies the server access to {}. Ask the operator of the server to check the owner and "
-    "the mode of the file and its folders."
+    "The file system denies the server access to {}. Ask the server's operator to check the owner and mode "
+    "of the file and its folders."
 )
 
 log = logging.getLogger("bleepstore.s3")
@@ -83,7 +86,7 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
             log.warning("%s failed with status 503, request %s: %s", x.operation.name, x.request_id, fault)
         return S3Error("SlowDown")
     if isinstance(fault, KeyUnavailable):  # the keyring has logged the cause
-        return S3Error("InternalError", "The encryption key is not available: see the log of the server.")
+        return S3Error("InternalError", "The encryption key is not available: see the server log.")
     if isinstance(fault, MetadataDamaged):
         return _noted(S3Error("InternalError", DAMAGED_METADATA), fault)
     if isinstance(fault, MetadataOutage):

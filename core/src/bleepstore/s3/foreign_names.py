@@ -107,17 +107,19 @@ KNOWN = Rule(AWS, _always)
 SUBRESOURCE = Rule(
     AWS,
     _never,
-    "No operation has it in such a request. If the name is your own, give it a value.",
+    "No operation accepts it in this kind of request. If it is a custom name, give it a value.",
     is_default=True,
 )
 """The rule for an unknown query name without a value."""
-SNAPSHOTS = Rule(TIGRIS, _never, "It needs the feature snapshots, and works only in some operations.")
+SNAPSHOTS = Rule(TIGRIS, _never, "It needs the snapshots feature, and works only in some operations.")
 """The feature ``snapshots`` answers most of these requests before the table is read."""
 _PROTECTION = Rule(AWS, _in_reads, "Its condition or protection would not apply.", is_default=True)
 SOFT_DELETE = Rule(TIGRIS, _if_off, "Use versioning or snapshots to keep deleted objects.")
-BUCKET_PATCH = Rule(TIGRIS, _never, "Use the operations of S3 for the settings of buckets.")
-MINIO_FIELD = Rule(MINIO, _never, "Upload each object with a form of its own.")
-_BUCKET_DETAILS = Rule(TIGRIS, lambda x, value: x.bucket_name is not None, "Use ListBuckets of S3.")
+BUCKET_PATCH = Rule(TIGRIS, _never, "Use the S3 operations for bucket settings.")
+MINIO_FIELD = Rule(MINIO, _never, "Upload each object with a separate form.")
+_BUCKET_DETAILS = Rule(
+    TIGRIS, lambda x, value: x.bucket_name is not None, "Use the S3 ListBuckets operation."
+)
 _CONDITIONS = "match none-match modified-since unmodified-since"
 _CUSTOMER_KEY = "customer-algorithm customer-key customer-key-md5"
 
@@ -166,8 +168,8 @@ HEADERS: Mapping[str, Rule] = {
     **_each(SOFT_DELETE, "soft-delete restore-*", TIGRIS_PREFIX),
     "x-tigris-bundle-*": Rule(TIGRIS, _never, "Download each object."),
     PUBLIC_LISTING: Rule(TIGRIS, lambda x, value: x.operation.name != "CreateBucket", "Use a bucket policy."),
-    STORAGE_CLASS: Rule(TIGRIS, _keeps_default_class, "Name the class in each upload."),
-    "accept": Rule(TIGRIS, _takes_xml, "ListBuckets answers only in XML. Send it without this header."),
+    STORAGE_CLASS: Rule(TIGRIS, _keeps_default_class, "Specify the storage class in each upload."),
+    "accept": Rule(TIGRIS, _takes_xml, "ListBuckets returns only XML. Send it without this header."),
 }
 """The rules by lower-case name. A name that ends with ``-*`` is a family; the longest match decides."""
 
@@ -185,11 +187,11 @@ PARAMETERS: Mapping[str, Rule] = {
     **_each(KNOWN, "cache-control content-disposition content-encoding content-language", "response-"),
     **_each(KNOWN, "content-type expires", "response-"),
     # --- MinIO ---
-    "versionId": Rule(MINIO, _chooses_no_version, "The server chooses the ids of versions."),
+    "versionId": Rule(MINIO, _chooses_no_version, "The server assigns version ids."),
     # minio-py takes a listing for the end of the stream of events, and asks again without end.
-    "events": Rule(MINIO, _never, "Listening is not possible. Use bucket notifications instead."),
+    "events": Rule(MINIO, _never, "Listening is not available. Use bucket notifications instead."),
     **_each(
-        Rule(MINIO, _never, "S3 does not have it."),
+        Rule(MINIO, _never, "It is not part of S3."),
         """
         lambdaArn minio-inventory qos qos-metrics replication-check replication-metrics replication-reset
         replication-reset-cancel replication-reset-status

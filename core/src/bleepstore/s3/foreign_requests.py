@@ -50,8 +50,8 @@ _USUAL = KNOWN_PARAMETERS | {"uploadId", "x-id"}
 _CHECKED = frozenset(PARAMETERS.keys() - KNOWN_PARAMETERS - {"versionId"})
 _UNSIGNED_STS = (
     "AssumeRoleWithWebIdentity, AssumeRoleWithClientGrants, AssumeRoleWithLDAPIdentity, "
-    "AssumeRoleWithCertificate and AssumeRoleWithCustomToken are not implemented. "
-    "Call AssumeRole with the access key of a user."
+    "AssumeRoleWithCertificate and AssumeRoleWithCustomToken are not implemented. Call AssumeRole with a "
+    "user's access key."
 )
 
 

@@ -18,9 +18,11 @@ def use_stored_key(x: Exchange) -> None:
         return
     key = dialect.stored_key(spelled)
     if not key:
-        raise invalid_argument(f"In the dialect {dialect.name}, this key names no object.", "key", spelled)
+        raise invalid_argument(
+            f"In the dialect {dialect.name}, this key does not identify an object.", "key", spelled
+        )
     if key != spelled and REPLICA in x.headers:  # at the source, the two keys are different objects
-        message = f"The replica would be stored under another key, because of the dialect {dialect.name}."
+        message = f"The replica would be stored under a different key, because of the dialect {dialect.name}."
         raise invalid_argument(message, "key", spelled)
     if operation.permission.action == "s3:PutObject" and operation.loads is not Load.UPLOAD:
         dialect.check_new_key(key)

@@ -14,8 +14,8 @@ from bleepstore.s3.foreign_names import FORCE_CREATE, FORCE_DELETE, HEADERS, ref
 _FORCING = {"CreateBucket": FORCE_CREATE, "DeleteBucket": FORCE_DELETE, "DeleteObject": FORCE_DELETE}
 """The header of each operation that often asks for no more than the operation does."""
 _NEEDS_FORCE = {
-    "BucketAlreadyOwnedByYou": "The bucket exists already, and was not changed.",
-    "BucketNotEmpty": "Delete the objects of the bucket first, as `mc rb --force` does.",
+    "BucketAlreadyOwnedByYou": "The bucket already exists and was not changed.",
+    "BucketNotEmpty": "Delete the objects in the bucket first, as `mc rb --force` does.",
 }
 """The errors that these headers prevent at MinIO, with the remedy."""
 
@@ -46,7 +46,7 @@ async def _refuse_purge(x: Exchange, key: str) -> None:
     list_versions = x.services.metadata.list_versions
     below = await list_versions(bucket.id, prefix=folder, delimiter="", after=(key, ""), limit=1)
     if below.entries:
-        raise _refused(FORCE_DELETE, "Delete each key of the folder, as `mc rm --recursive` does.")
+        raise _refused(FORCE_DELETE, "Delete each key in the folder, as `mc rm --recursive` does.")
     if VERSIONING in bucket.documents:
         raise _refused(FORCE_DELETE, "Delete each version of the key, as `mc rm --versions` does.")
 

@@ -78,4 +78,4 @@ def _modified(x: Exchange) -> int:
             return int(moment.timestamp()) * 1000 + moment.microsecond // 1000
     except ValueError:
         pass
-    raise invalid_argument(f"{_MODIFIED} must be a time in RFC 3339.", _MODIFIED, text[:100])
+    raise invalid_argument(f"{_MODIFIED} must be an RFC 3339 timestamp.", _MODIFIED, text[:100])

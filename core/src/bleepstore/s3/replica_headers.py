@@ -37,7 +37,9 @@ async def requested_replica(
     try:
         return replica_protocol.load(value)
     except ValueError:
-        message = "The header must have a version id of 32 hex digits or a UUID, and a time in milliseconds."
+        message = (
+            "The header must contain a version id of 32 hex digits or a UUID, and a time in milliseconds."
+        )
         raise invalid_argument(message, REPLICA, value[:100]) from None
 
 

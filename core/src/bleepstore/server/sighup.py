@@ -32,7 +32,7 @@ class HangUp:
         try:
             names = ", ".join(changes(self._settings, self._configured()))
         except Exception as error:
-            log.warning("cannot read the configuration, the server keeps its current settings: %s", error)
+            log.warning("cannot read the configuration, keeping the current settings: %s", error)
             return
         if names:
             log.warning("restart the server to apply changed settings: %s", names)

@@ -146,8 +146,8 @@ def _raise_open_file_limit(connections: int) -> None:
     hard = system.raise_open_files(2 * connections + _OTHER_OPEN_FILES)
     if hard is not None and hard < connections + _OTHER_OPEN_FILES:
         log.warning(
-            "server.limits.connections: %d connections need %d open files, and the system allows %d: "
-            "raise the hard limit (ulimit -Hn, LimitNOFILE=, --ulimit nofile=) or lower the setting",
+            "server.limits.connections: %d connections need %d open files, but the system allows %d: raise "
+            "the hard limit (ulimit -Hn, LimitNOFILE=, --ulimit nofile=) or lower the setting",
             connections,
             connections + _OTHER_OPEN_FILES,
             hard,

@@ -45,7 +45,7 @@ Process: TypeAlias = subprocess.Popen[bytes]
 UPGRADED = 3
 """Exit code of a worker whose code differs from that of the first process."""
 UPGRADED_TEXT = (
-    "BleepStore was upgraded while the server was running: restart it, or it starts no more workers"
+    "BleepStore was upgraded while the server was running: restart it, or it cannot start new workers"
 )
 READY = b"."
 """First line of the report of a worker that is ready. Any other report says why it could not start."""

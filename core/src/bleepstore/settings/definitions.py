@@ -80,7 +80,7 @@ class Duration(int):
         """Read a duration such as ``5m``, ``5 min`` or ``1d``. Raises ValueError. Since API 2.5."""
         match = re.fullmatch(r"([0-9]{1,12})\s*(ms|s|m|min|h|d)", text.strip())
         if match is None:
-            raise ValueError("expected a time with its unit, such as 10s, 5m or 1d")
+            raise ValueError("expected a duration with a unit, such as 10s, 5m or 1d")
         return cls(int(match[1]) * cls.UNITS[match[2].removesuffix("in")])
 
     def __str__(self) -> str:

@@ -55,18 +55,18 @@ class Precautions(NamedTuple):
         """The report for the operator. It is empty if there is nothing to do."""
         if self.is_clock_behind:
             yield (
-                "The clock of this machine is behind that of an earlier restore, so events may get "
-                "sequencers that were used before. Check the clock."
+                "This machine's clock is behind the time of an earlier restore, so events may get sequencers "
+                "that were used before. Check the clock."
             )
         if not self.jobs:
             return
-        yield "Unfinished batch jobs wait for a confirmation, because they may have been cancelled since:"
+        yield "Unfinished batch jobs need confirmation, because they may have been canceled since the backup:"
         for job in self.jobs[:SHOWN_JOBS]:
             left = "objects not listed yet" if job.left is None else f"objects left: {job.left:,}"
             yield f"  {job.id}: {job.operation}, {left}"
         if len(self.jobs) > SHOWN_JOBS:
             yield f"  {len(self.jobs) - SHOWN_JOBS:,} more: start the server and run `bleepstore batch list`"
-        yield "After the start: bleepstore batch confirm JOB, or bleepstore batch cancel JOB"
+        yield "After startup: bleepstore batch confirm JOB, or bleepstore batch cancel JOB"
 
 
 def after_restore(

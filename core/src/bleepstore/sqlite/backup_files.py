@@ -79,7 +79,7 @@ def _check_database_file(entry: os.DirEntry[str]) -> None:
     _require(entry, stat.S_IFREG)
     status = entry.stat(follow_symlinks=False)
     if entry.name in (f"{_DATABASE}-wal", f"{_DATABASE}-journal") and status.st_size:
-        raise _refusal(entry, "is a log of SQLite, which a backup does not have")
+        raise _refusal(entry, "is an SQLite log, which a backup never contains")
     if entry.name == f"{_DATABASE}-shm" and _links(entry) > 1:
         raise _refusal(entry, "is a hard link to another file")
     is_sparse = status.st_size > max(MAX_UNUSED, 2 * 512 * getattr(status, "st_blocks", 0))
@@ -103,7 +103,7 @@ def _stated_size(database: str) -> int:
 def _check_link(link: os.DirEntry[str]) -> None:
     owner = link.stat(follow_symlinks=False).st_uid
     if owner not in (0, os.geteuid()):
-        raise _refusal(link, f"is a symbolic link of user {owner}, and not of root or of you")
+        raise _refusal(link, f"is a symbolic link owned by user {owner}, not by root or you")
     if not link.is_dir():
         target = Path(link.path).readlink()
         raise MetadataFailed(f"{link.path}: is a link to {target}, which is not a folder: mount its disk")
@@ -112,7 +112,7 @@ def _check_link(link: os.DirEntry[str]) -> None:
 def _check_objects(objects: os.DirEntry[str], *, with_blobs: bool) -> None:
     for entry in _entries(objects.path):
         if entry.name == "disks.json":
-            raise _refusal(entry, "names further disks, which a backup does not have")
+            raise _refusal(entry, "lists additional disks, which a backup never contains")
         if entry.name in _IN_OBJECTS:
             _require_small(entry)
         elif entry.name == "journal":

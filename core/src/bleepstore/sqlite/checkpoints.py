@@ -79,7 +79,7 @@ def lengthen(log_file: Path) -> None:
                     file.write(zeros)
                 sync_file(file.fileno())
     except OSError as error:
-        log.debug("the write-ahead log could not be lengthened in advance: %s", error)
+        log.debug("the write-ahead log could not be preallocated: %s", error)
 
 
 def _open_existing(path: str, flags: int) -> int:
@@ -239,7 +239,7 @@ class Checkpoints:
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_FULL and self._reserve.give():
                 return self._fold(connection, mode)  # at once, or the log would grow into the free space
             if not self._failing:
-                log.warning("a checkpoint failed, so that the write-ahead log grows: %s", error)
+                log.warning("a checkpoint failed, so the write-ahead log will grow: %s", error)
             self._failing = True
         self._folded = self._commits
         self._folded_version = self._data_version() if pages == folded and not self._failing else None

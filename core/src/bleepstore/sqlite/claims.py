@@ -124,7 +124,7 @@ def _beat(lock: Path, own: Path, ended: threading.Event) -> None:
         number += 1
         with contextlib.suppress(OSError):  # the disk may come back
             if not is_present(own) and claims_of(lock):
-                log.critical("%s: another process took the store while this one was paused", lock.parent)
+                log.critical("%s: another process took over the store while this one was paused", lock.parent)
                 os._exit(1)  # an orderly stop would write to the store
             _write(own, number)
 

@@ -82,7 +82,7 @@ def _check_free_space(path: Path, connection: sqlite3.Connection) -> None:
     if free < needed:
         raise MetadataFailed(
             f"{path}: compacting needs {needed / MIB:.1f} MiB of free disk space, twice the size of the "
-            f"database, and {free / MIB:.1f} MiB are free"
+            f"database, but only {free / MIB:.1f} MiB are free"
         )
 
 

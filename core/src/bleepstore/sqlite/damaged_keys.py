@@ -40,7 +40,7 @@ async def check_data_keys(services: Services) -> Sequence[KeyRow]:
         try:
             await asyncio.to_thread(write_tests, services.directory, rows)
         except OSError as error:
-            log.warning("the results of the tests of data keys cannot be stored: %s", error)
+            log.warning("cannot store the data key test results: %s", error)
     fault = next((row for row in rows if row.is_fault), None)
     if fault is not None and metadata.replicated:  # the node then copies the database of another one
         services.problems.record(damaged_metadata(f"the data key {fault.key.id} is {fault.state}"))

@@ -65,7 +65,7 @@ def check_user(path: Path) -> None:
     The server could not read the files that this process makes.
     """
     if path.exists() and not is_own(path):
-        raise MetadataFailed(f"{path.parent}: belongs to another user: run this as the user of the server")
+        raise MetadataFailed(f"{path.parent}: belongs to another user: run this as the server's user")
 
 
 def is_own(path: Path) -> bool:
@@ -135,11 +135,9 @@ async def _wait_for_share(path: Path, token: str) -> IO[bytes]:
             raise MetadataFailed(f"{path.parent}: is already in use by another BleepStore server (pid {pid})")
         workers = f"workers of a BleepStore server that has died (pid {', '.join(holders) or 'unknown'})"
         if time.monotonic() > deadline:
-            raise MetadataFailed(f"{path.parent}: is still in use by {workers}: end them")
+            raise MetadataFailed(f"{path.parent}: is still in use by {workers}: stop them")
         if not said:
-            log.warning(
-                "%s: is in use by %s: waiting until their requests are finished", path.parent, workers
-            )
+            log.warning("%s: is in use by %s: waiting for their requests to finish", path.parent, workers)
             said = True
         await asyncio.sleep(POLL_INTERVAL)
 

@@ -76,7 +76,7 @@ COMMAND_TIMEOUT = COMMAND_PATIENCE = 12.0  # with its old name
 NO_WRITER = "the process with the writer role does not answer"
 UNREACHABLE = (
     "%s: cannot hold a socket, so its server listens on %s, which this command cannot reach (%s): run it as "
-    "the user of the server, with the same folder for temporary files, for example in the same container"
+    "the server's user, with the same temporary folder, for example in the same container"
 )
 SERVER_ENDED = "the server has stopped: run the same command again to continue, with or without a server"
 

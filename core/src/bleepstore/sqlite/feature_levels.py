@@ -24,8 +24,8 @@ def oldest_release(level: int) -> str:
 def log_level(level: int) -> None:
     """Log that older releases refuse to open the store from now on."""
     log.warning(
-        "this store now has feature level %d, because a new feature is used: "
-        "the oldest BleepStore that opens it is %s",
+        "this store now has feature level %d, because a new feature is used: the oldest BleepStore that can "
+        "open it is %s",
         level,
         oldest_release(level),
     )

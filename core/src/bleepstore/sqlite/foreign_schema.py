@@ -75,8 +75,8 @@ def check_schema(database: Path) -> Sequence[ForeignObject]:
     for item in foreign or ():
         if not item.is_harmless:
             raise MetadataFailed(
-                f"{database}: has {item}, which this release and earlier ones do not create: it was "
-                f"manipulated or is from a newer release. {remedy}"
+                f"{database}: has {item}, which this release and earlier ones do not create: it was tampered "
+                f"with or is from a newer release. {remedy}"
             )
     return foreign or ()
 

@@ -36,13 +36,13 @@ def record_hidden_damage(database: Path) -> None:
             kind=HIDDEN_DAMAGE,
             severity="critical",
             text=(
-                "The rows of the metadata got new checksums after damage was reported, so `scrub`, `salvage` "
+                "The metadata row checksums were recomputed after damage was reported, so `scrub`, `salvage` "
                 f"and backups may no longer find it. The report was: {damage.text}"
             ),
             remedy=(
-                "Keep a backup from before this problem began, because new backups have the damage. Restore "
-                "it with `bleepstore restore DIR BACKUP`, or check the reported objects and settings and "
-                "write them again. Then run `bleepstore status --acknowledge hidden-damage`."
+                "Keep a backup from before this problem began, because new backups contain the damage. "
+                "Restore it with `bleepstore restore DIR BACKUP`, or check the reported objects and settings "
+                "and write them again. Then run `bleepstore status --acknowledge hidden-damage`."
             ),
             since=damage.since,
             is_loss=True,

@@ -182,7 +182,7 @@ def unchecked_keys(rows: Sequence[KeyRow]) -> list[str]:
     """A line for the operator, if there are keys that could not be checked."""
     count = sum(row.state == "unchecked" for row in rows)
     text = (
-        f"{counted(count, 'data key')} of an earlier release could not be checked. The server checks such "
-        "keys at its start, if it has their root key or KMS key."
+        f"{counted(count, 'data key')} from an earlier release could not be checked. The server checks such "
+        "keys at startup if it has their root key or KMS key."
     )
     return [text] if count else []

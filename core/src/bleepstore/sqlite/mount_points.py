@@ -25,8 +25,8 @@ def why_no_new_store(*folders: Path | None) -> str | None:
         point = unmounted_above(path)
         if point is not None and not _has_other_data(point, resolved.values()):
             return (
-                f"{folder}: no new store is created here, because {FSTAB} names a disk for {point}, which is "
-                "not mounted: mount it, or remove its line if the disk is no longer used"
+                f"{folder}: refusing to create a new store here, because {FSTAB} lists a disk for {point}, "
+                "which is not mounted: mount it, or remove its line if the disk is no longer used"
             )
     return None
 

@@ -63,7 +63,7 @@ class DatabasePath:
         if (fault is None) != self._was_kept:
             self._was_kept = fault is None
             if fault is None:
-                log.warning("%s is back in its place and accepts writes", self._path)
+                log.warning("%s is back in place and accepts writes", self._path)
             else:
                 log.error(fault)
 

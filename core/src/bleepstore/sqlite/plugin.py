@@ -24,8 +24,9 @@ class SqliteSettings(HashableValue):
 
     path: Path = setting(
         Path("bleepstore-data/metadata.db"),
-        "The database file. Its folder is created if necessary. If only storage.local.root_dir is set, the "
-        "database is in that folder. A node of a cluster also uses it, unless metadata.raft.path is set.",
+        "Path of the database file. Its folder is created if necessary. If only storage.local.root_dir is "
+        "set, the database is in that folder. Cluster nodes also use this path, unless metadata.raft.path is "
+        "set.",
     )
 
 
@@ -83,7 +84,7 @@ async def find_failed_locks(services: Services) -> Iterable[Problem]:
             kind="locks-do-not-work",
             subject=subject,
             severity="warning",
-            text=f"File locks in {lock.parent} exclude nobody. The server runs as one process, and commands "
+            text=f"File locks in {lock.parent} do not work. The server runs as one process, and commands "
             "that open the store, such as `backup`, work only while it is stopped.",
             remedy=f"Stop the server, and {REMEDY}.",
         )
@@ -117,7 +118,7 @@ class SqlitePlugin:
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
-        text = "make the metadata database as small as its content, while no server runs"
+        text = "shrink the metadata database to fit its content (the server must be stopped)"
         return (
             CommandSpec(
                 name="compact",

@@ -460,5 +460,5 @@ def _is_concealed(name: str) -> bool:
 def checked_inline(crc: int | None, data: bytes | None, name: str) -> bytes:
     """The bytes of an inline blob. Raises DamagedInline."""
     if data is None or crc32(data) != crc:
-        raise DamagedInline(f"blob {name} in the metadata database is damaged: its checksum differs")
+        raise DamagedInline(f"blob {name} in the metadata database is damaged: its checksum does not match")
     return data

@@ -62,8 +62,8 @@ def _find_wrong_references(database: sqlite3.Connection) -> Sequence[str]:
             wrong += database.execute(query, (slices, number, MAX_FINDINGS - len(wrong)))
         holders = holders_of_blobs(database, [blob for blob, _, _ in wrong])
     return [
-        f"blob {blob}{f' of {holders[blob]}' if blob in holders else ''}: "
-        f"its count of references is {recorded}, but should be {counted}"
+        f"blob {blob}{f' of {holders[blob]}' if blob in holders else ''}: its reference count is {recorded}, "
+        f"but should be {counted}"
         for blob, counted, recorded in wrong
     ]
 

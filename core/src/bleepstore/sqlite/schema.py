@@ -108,7 +108,9 @@ def open_writer(
                 and not has_checksum_tables(connection)
                 and not _add_checksum_tables(connection, path)
             ):
-                log.warning("%s: the disk is full, so rows get no checksums until the next start", path)
+                log.warning(
+                    "%s: the disk is full, so row checksums are not added until the next restart", path
+                )
                 attach_empty_checksums(connection)
         begin_checksums(connection)
         if not durable:
@@ -161,11 +163,11 @@ def _check(connection: sqlite3.Connection, path: Path) -> bool:
     if tables == 0:
         return True
     if application != APPLICATION_ID:
-        raise MetadataFailed(f"{path}: is an SQLite database, but not one of BleepStore")
+        raise MetadataFailed(f"{path}: is an SQLite database, but not a BleepStore database")
     if version != SCHEMA_VERSION and version not in MIGRATIONS:
         raise MetadataFailed(
-            f"{path}: has schema version {version}, and this BleepStore reads version {SCHEMA_VERSION}: "
-            "use a newer release"
+            f"{path}: has schema version {version}, but this BleepStore reads version {SCHEMA_VERSION}: use "
+            "a newer release"
         )
     row = connection.execute("SELECT feature_level FROM state").fetchone()
     if row is None:
@@ -173,8 +175,8 @@ def _check(connection: sqlite3.Connection, path: Path) -> bool:
     level = row[0]
     if level > FEATURE_LEVEL:
         raise MetadataFailed(
-            f"{path}: needs feature level {level}, and this BleepStore has {FEATURE_LEVEL}: "
-            "use a newer release"
+            f"{path}: needs feature level {level}, but this BleepStore supports {FEATURE_LEVEL}: use a newer "
+            "release"
         )
     return False
 
@@ -197,7 +199,7 @@ def migrate(connection: sqlite3.Connection) -> None:
             connection.execute(f"ALTER TABLE {table} ADD COLUMN {column} {kind}")
     if is_damaged := has_damaged_counters(connection):
         log.warning(
-            "the counters in the table state are damaged, so the usage of all buckets is counted again"
+            "the counters in the table state are damaged, so the usage of all buckets is being recounted"
         )
     if is_damaged or connection.execute("SELECT 1 FROM state WHERE counted != seq").fetchone():
         count_all(connection)  # the oldest release does not count usage

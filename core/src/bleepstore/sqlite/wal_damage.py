@@ -60,7 +60,7 @@ def check_log(database: Path, *, durable: bool) -> None:
         raise DamagedLog(database)
     if commits := sum(map(_ends_commit, ignored)):
         log.warning(
-            "%s-wal: the end is incomplete, as after a power cut, and is dropped (commits: %d). If the "
+            "%s-wal: the end is incomplete, as after a power failure, and is dropped (commits: %d). If the "
             "machine did not fail, check the disk",
             database,
             commits,

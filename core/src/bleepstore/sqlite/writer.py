@@ -341,7 +341,7 @@ class Writer(CommandQueue):
     def _fail(self, jobs: list[QueuedCommand], error: Exception) -> None:
         """Report an unknown outcome to the jobs, and refuse all later groups."""
         log.critical("a commit failed (%s): metadata is read-only until the database can be reopened", error)
-        self.refusal = f"metadata is read-only since a commit failed: {error}"
+        self.refusal = f"metadata is read-only because a commit failed: {error}"
         self._on_failure()
         _refuse(jobs, MetadataUnavailable(self.refusal))
 

@@ -132,7 +132,7 @@ class CloudBackend(NativeBackend):
         """Raise StoreMismatch if the store marker is missing."""
         if not await self.has_marker():
             raise StoreMismatch(
-                f"{self.place}: does not hold this store any more; the object .bleepstore/store is missing"
+                f"{self.place}: no longer holds this store; the object .bleepstore/store is missing"
             )
 
     # --- listings ---------------------------------------------------------------------------------------

@@ -33,13 +33,13 @@ def escape_reason(key: str) -> str | None:
     if "" in segments:
         return "the key begins or ends with a slash, or has two slashes in a row"
     if "." in segments or ".." in segments:
-        return "the key has a part that is . or .."
+        return "the key has a segment that is . or .."
     if "\0" in key:
-        return "the key has a NUL character"
+        return "the key contains a NUL character"
     if segments[0].startswith(OURS):
         return f"names that begin with {OURS} are reserved for the export"
     if any(len(segment.encode()) > SEGMENT for segment in segments):
-        return f"the key has a part of more than {SEGMENT} bytes"
+        return f"the key has a segment longer than {SEGMENT} bytes"
     return None
 
 

@@ -17,11 +17,11 @@ def folder_in(url: str) -> Path:
     if re.search(r"[?#]|%(?![0-9A-Fa-f]{2})", path):
         raise ValueError("in the path of a URL, write % as %25, ? as %3F and # as %23")
     if not (decoded := unquote(path, errors="surrogateescape")).isprintable():
-        raise ValueError("the path of the URL must be printable text in UTF-8")
+        raise ValueError("the path of the URL must be printable UTF-8 text")
     if (on_drive := Path(decoded.lstrip("/") + slash)).is_absolute():  # on Windows
         return on_drive
     if not (folder := Path(slash + decoded.lstrip("/"))).is_absolute():
-        raise ValueError(f"expected the letter of a drive, such as {scheme}:///D:/backups")
+        raise ValueError(f"expected a drive letter, such as {scheme}:///D:/backups")
     return folder
 
 

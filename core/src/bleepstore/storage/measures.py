@@ -28,7 +28,7 @@ def disk_measures(folder: Path) -> Sequence[Measure]:
         Measure(
             name="disk_free_bytes",
             value=found.free,
-            help="Bytes that are free on the disk.",
+            help="Free disk space in bytes.",
         ),
         Measure(name="disk_bytes", value=found.total, help="Size of the disk."),
     )

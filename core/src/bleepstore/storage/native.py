@@ -226,7 +226,7 @@ class NativeBackend(StorageBackend, ABC):
         Without the key, such a backend must be able to complete an upload, to delete the object, and to
         ``stat`` its token, its size and the algorithm ``SSE-C``. The core does not ask it to copy the object.
         """
-        raise Unsupported("the backend has no customer-provided keys")
+        raise Unsupported("the backend does not support customer-provided keys")
 
     @abstractmethod
     async def stat(self, name: str) -> UpstreamObject | None:
@@ -245,7 +245,7 @@ class NativeBackend(StorageBackend, ABC):
         :class:`~bleepstore.plugin.StorageUrl` must implement it. Raises StoreMismatch if another program has
         written the bookkeeping. Since API 2.6.
         """
-        raise Unsupported("the backend cannot be a target of backups")
+        raise Unsupported("the backend cannot be a backup target")
 
     async def claim(self, store_id: str) -> None:
         """Take over the objects of a store whose metadata is lost. Called before :meth:`start`.

@@ -67,7 +67,7 @@ def encryption_refused(code: str, status: int, cause: str) -> EncryptionRefused:
     """
     reason = "this server has no permission to use the key" if status in ACCESS_STATUSES else cause
     fault = EncryptionRefused(
-        f"The storage service refuses the encryption: {reason}", code=code, status=status
+        f"The storage service rejected the encryption: {reason}", code=code, status=status
     )
     fault.add_note(cause)
     return fault

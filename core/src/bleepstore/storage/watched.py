@@ -182,7 +182,7 @@ class WatchedBackend(NativeBackend, ABC):
 
     async def stage_rename(self, source: Blob, name: str) -> NativeStaged:
         """Stage a copy that keeps date and permissions. The core publishes it, and deletes the source."""
-        raise Unsupported(f"{name}: this backend cannot rename objects between these places")
+        raise Unsupported(f"{name}: this backend cannot rename objects between these locations")
 
     async def recover_rename(self, source: str, name: str) -> None:
         """Make sure that the object has at least one of these names after an interrupted :meth:`rename`."""

@@ -133,10 +133,12 @@ async def _continue(services: Services, copy: BucketCopy) -> None:
             raise
         origin = copy.origin
         cause = "the disk is full" if is_full else "the metadata is damaged"
-        text = f"The {origin.kind} {origin.name} of {origin.source} was given up, because {cause}."
+        text = f"The {origin.kind} {origin.name} of {origin.source} was abandoned, because {cause}."
         log.warning("%s", text)
-        repair = "Free space" if is_full else "Run `bleepstore salvage DIR NEW --backup BACKUP`, serve NEW,"
-        remedy = f"{repair} and make it again. Then run `bleepstore status --acknowledge {GIVEN_UP}`."
+        repair = (
+            "Free up space" if is_full else "Run `bleepstore salvage DIR NEW --backup BACKUP`, serve NEW,"
+        )
+        remedy = f"{repair} and create it again. Then run `bleepstore status --acknowledge {GIVEN_UP}`."
         services.problems.record(
             Problem(kind=GIVEN_UP, severity="warning", text=text, remedy=remedy, is_loss=True)
         )

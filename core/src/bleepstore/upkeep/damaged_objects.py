@@ -25,12 +25,12 @@ KIND = "damaged-object"
 GATEWAY_REMEDY = "Upload the object again, or delete it; with versioning, delete this version."
 """The backup of a gateway has no files, and a cloud cannot be scrubbed."""
 REMEDY = (
-    f"{GATEWAY_REMEDY} Or get its file from a backup with `bleepstore restore DIR BACKUP --missing`. "
+    f"{GATEWAY_REMEDY} Or restore its file from a backup with `bleepstore restore DIR BACKUP --missing`. "
     "`bleepstore scrub` finds all other damaged objects."
 )
 UPLOAD_REMEDY = "Abort this unfinished upload, and upload the object again."
 SNAPSHOT_REMEDY = (
-    "Get its file from a backup with `bleepstore restore DIR BACKUP --missing`. A snapshot cannot be "
+    "Restore its file from a backup with `bleepstore restore DIR BACKUP --missing`. A snapshot cannot be "
     "changed: without a backup, remove it with `bleepstore snapshot remove {bucket} {name}`. To keep its "
     "other objects, fork it first."
 )

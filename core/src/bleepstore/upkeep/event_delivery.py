@@ -132,7 +132,7 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
         await FailingWork.of(services).keep_only(SINK_FAILING, [sink.name for sink in sinks])
         command = _follow_events(services, sinks, removed)
         is_stored = await _apply_unless_full(services, command)
-        services.report("events", f"delivers to {', '.join(sink.name for sink in sinks) or 'nothing'}")
+        services.report("events", f"delivering to {', '.join(sink.name for sink in sinks) or 'nothing'}")
         try:
             async with asyncio.TaskGroup() as group:
                 if not is_stored:  # until then the known sinks get their events
@@ -174,7 +174,7 @@ async def _apply_or_wait(services: Services, command: Command, interval: float =
     """Apply a command. If the disk is full, log that once and wait for free space."""
     if await _apply_unless_full(services, command):
         return
-    log.warning("the disk is full: the positions of event sinks are stored when it has room again")
+    log.warning("the disk is full: event sink positions will be saved once space is available")
     while not await _apply_unless_full(services, command):  # noqa: ASYNC110 - no event signals space
         await asyncio.sleep(interval)
 

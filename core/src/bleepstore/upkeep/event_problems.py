@@ -22,8 +22,9 @@ def sink_failing(sink: str, error: Exception) -> Problem:
         kind=SINK_FAILING,
         subject=sink,
         severity="warning",
-        text=f"The event sink {one_line(sink)} keeps failing with {type(error).__name__}. Its events wait.",
-        remedy="Correct the error that the server's log shows. The events are then delivered automatically.",
+        text=f"The event sink {one_line(sink)} keeps failing with {type(error).__name__}. Its events remain "
+        "queued.",
+        remedy="Fix the error shown in the server log. The events are then delivered automatically.",
     )
 
 
@@ -37,9 +38,9 @@ def record_dropped(services: Services, sink: str, cause: str) -> None:
             kind="events-dropped",
             subject=sink,
             severity="critical",
-            text=f"Events for the {noun} {name} were dropped. {cause} The server's log has their number.",
-            remedy="Let the receiver compare its state with a listing of the buckets. Then run "
-            "`bleepstore status --acknowledge events-dropped`.",
+            text=f"Events for the {noun} {name} were dropped. {cause} The server log shows how many.",
+            remedy="Have the receiver compare its state with a listing of the buckets. Then run `bleepstore "
+            "status --acknowledge events-dropped`.",
             is_loss=True,
         )
     )

@@ -12,9 +12,11 @@ from bleepstore.storage.watched import Skipped
 if TYPE_CHECKING:
     from bleepstore.dialects import Dialect
 
-UNREACHABLE = "skipped, as no request can name this key in the dialect of the store: rename the object"
-NO_RIGHT = "the user of the server may not read this file"
-NO_BUCKET_NAME = "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, and is not reserved"
+UNREACHABLE = "skipped, as no request can address this key in the store's dialect: rename the object"
+NO_RIGHT = "the server's user cannot read this file"
+NO_BUCKET_NAME = (
+    "a bucket name must have 3 to 63 lowercase letters, digits, dots and hyphens, and must not be reserved"
+)
 
 
 class Findings(Protocol):

@@ -54,7 +54,7 @@ class Upstream:
             upstream_names.add(name)
             if name == "":
                 if not self.only:
-                    text = "objects outside the folders of buckets are skipped"
+                    text = "objects outside bucket folders are skipped"
                     self.report.add_finding("unusable", "/", "", text)
             elif is_selected(name, self.only, self.report):
                 yield name
@@ -102,7 +102,9 @@ class Upstream:
             now = await self.row(bucket, key)
             done = seq != (0 if now is None else now.seq)
         if not done:
-            self.report.add_finding("pending", bucket.name, key, "a write of this object has not ended yet")
+            self.report.add_finding(
+                "pending", bucket.name, key, "a write of this object is still in progress"
+            )
         return done
 
 
@@ -171,7 +173,7 @@ class WatchedUpstream(Upstream):
         from bleepstore.monitoring.exclusion_advice import how_to_exclude
 
         advice = how_to_exclude([path], self._storage.only_bucket, self._bucket_names)
-        return f"{cause}; to leave it out, {advice}" if advice else cause
+        return f"{cause}; to exclude it, {advice}" if advice else cause
 
     def _skip(self, skipped: Skipped) -> None:
         bucket, _, key = skipped.path.partition("/")
@@ -201,7 +203,7 @@ class WatchedUpstream(Upstream):
         await self._storage.accept_losses()
         await self._storage.check()
         for name, count in counts.items():
-            detail = f"{fault}; taken for empty, so {counted(count, 'object')} will be removed"
+            detail = f"{fault}; treated as empty, so {counted(count, 'object')} will be removed"
             self.report.add_finding("unmounted", name, "", detail, fixed=True)
 
     async def accept_losses(self) -> None:
@@ -219,7 +221,7 @@ class WatchedUpstream(Upstream):
                 count = 0
                 async for _ in all_rows(self.services, bucket, prefix=prefix):
                     count += 1
-                detail = f"{loss.cause}; taken for empty, so {counted(count, 'object')} will be removed"
+                detail = f"{loss.cause}; treated as empty, so {counted(count, 'object')} will be removed"
                 self.report.add_finding("unmounted", bucket.name, prefix, detail, fixed=True)
             if losses:
                 await self._storage.accept_losses((bucket.name,))

@@ -36,7 +36,7 @@ class Address(NamedTuple):
     def with_key(self, key: str | None, argument: str = "--prefix") -> Address:
         """The address with the key or prefix of another argument. Raises CommandFailed if both have one."""
         if self.key and key and key != self.key:
-            raise CommandFailed(f"{self} and {argument} {key}: give only one of them")
+            raise CommandFailed(f"{self} and {argument} {key}: specify only one of them")
         return Address(self.bucket, self.key or key or "")
 
 
@@ -58,7 +58,7 @@ def whole_bucket(text: str) -> str:
     """The type of an argument that cannot have a prefix. Raises ArgumentTypeError."""
     bucket, prefix = address(text)
     if prefix:
-        raise ArgumentTypeError(f"only a whole bucket is possible here: use {bucket} without {prefix!r}")
+        raise ArgumentTypeError(f"only a whole bucket is allowed here: use {bucket} without {prefix!r}")
     return bucket
 
 

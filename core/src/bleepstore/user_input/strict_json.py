@@ -86,4 +86,4 @@ def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _no_constant(name: str) -> Any:
-    raise InvalidJson(f"{name} is not a number of JSON")
+    raise InvalidJson(f"{name} is not a valid JSON number")

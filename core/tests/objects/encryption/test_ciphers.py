@@ -160,5 +160,5 @@ def test_changed_ciphertext_is_refused_even_if_the_metadata_has_its_size(change)
 
 
 def test_blob_that_ends_early_is_refused():
-    with pytest.raises(Damaged, match="cut short"):
+    with pytest.raises(Damaged, match="truncated"):
         read(STORED[:-1], 0, 3 * BLOCK, size=len(STORED))

@@ -25,7 +25,7 @@ async def _failing_sources(services: Services) -> Iterable[Problem]:
             kind="metrics-failing",
             subject=plugin,
             severity="warning",
-            text=f"Metrics of the plugin {plugin} are omitted: {reason}.",
+            text=f"Metrics from the plugin {plugin} are omitted: {reason}.",
             remedy="Run `bleepstore admin log-level debug`, request the metrics, and read the log.",
         )
         for plugin, reason in SharedMemory.of(services).area(FAILING_SOURCES).read({}).items()

@@ -55,7 +55,7 @@ def protection_of(services: Services, nodes: Sequence[NodeStatus]) -> Protection
     targets = targets_of(nodes, BackupHistory(run for node in nodes for run in node.backups).runs)
     lack = _lack(copies, nodes, last, elsewhere)
     if served_folder(services) is not None:
-        lack = "the files of its folder need a backup by another program"
+        lack = "the files in its folder must be backed up by another program"
     return Protection(copies, last, elsewhere, lack, targets[0] if targets else None)
 
 

@@ -135,7 +135,7 @@ def test_many_folders_are_truncated_and_long_prefixes_refused(own, iam, new_user
     reply = own(user)
     assert (reply.truncated, 490 < len(reply.folders) <= 500) == (True, True)
     for arguments in ((bucket, "/" * 1025), (None, "a/")):
-        with pytest.raises(ClientError, match="prefix needs bucket"):
+        with pytest.raises(ClientError, match="prefix requires bucket"):
             own(user, *arguments)
 
 

@@ -37,7 +37,7 @@ def tracing(server, *options):
         **pipes,
     ) as process:
         try:
-            waiting = f"bleepstore: waiting for requests to {server.url}; Ctrl-C stops\n"
+            waiting = f"bleepstore: waiting for requests to {server.url}; press Ctrl-C to stop\n"
             assert process.stderr.readline() == waiting
             yield process
         finally:
@@ -92,7 +92,7 @@ def test_only_trace_continues_after_a_restart_and_shows_no_request_twice(monkeyp
     ]
     out, err = capsys.readouterr()
     assert [json.loads(line)["id"] for line in out.splitlines()] == ["a", "b", "c"]
-    assert (err.count("waiting until it answers"), "only the requests to node n1" in err) == (1, True)
+    assert (err.count("waiting to reconnect"), "only the requests to node n1" in err) == (1, True)
     assert follow(monkeypatch, [502], follows=True) == [""]
     assert follow(monkeypatch, ["a", 502], follows=False) == ["", "0-9"]
 
@@ -168,6 +168,6 @@ def test_server_of_0_5_is_followed_but_has_no_details(tmp_path):
             server.s3.list_buckets()
             assert " 200 ListBuckets " in process.stdout.readline()
         done = run_command("trace", "-v", "--endpoint", server.url, "--config", server.configure())
-        assert (done.returncode, "needs a server that is newer than 0.5" in done.stderr) == (2, True)
+        assert (done.returncode, "needs a server newer than 0.5" in done.stderr) == (2, True)
     finally:
         server.kill()

@@ -32,7 +32,7 @@ def own(tmp_path_factory):
     finally:
         server.kill()
     log = server.log.read_text()
-    assert not [text for text in ("Traceback", "was signed", "secret key", "usual mistakes") if text in log]
+    assert not [text for text in ("Traceback", "was signed", "secret key", "common mistakes") if text in log]
 
 
 def client(url, version="s3v4", pair=FIRST, service="s3"):
@@ -119,7 +119,7 @@ def test_link_of_version_2_covers_headers_that_it_does_not_name(own):
     assert "signed without `x-amz-acl`" in cause_of_link(own, url, "PUT", x_amz_acl="private")
     url = link(own.url, "s3", "put_object", ACL="private", Metadata={"a": "b"})
     cause = cause_of_link(own, url, "PUT", x_amz_acl="public-read", x_amz_meta_a="b")
-    assert cause.startswith("The link was signed with another value of `x-amz-acl`. Sign")
+    assert cause.startswith("The link was signed with a different value of `x-amz-acl`. Sign")
     assert "Do not send" in cause_of_link(own, link(own.url, "s3"), Content_Type="application/json")
 
 

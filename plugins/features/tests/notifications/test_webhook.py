@@ -195,7 +195,7 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
             assert (len(consumer.requests), len(proxy.requests)) == (proxied + 1, proxied)
         wrong = SecretUrl(proxy.url.replace("@", "wrong@"))
         failure = await failure_of(WebhookSettings(**options, proxy=wrong))
-    assert failure == f"the proxy http://{proxy.address} refuses the user name or password (HTTP 407)"
+    assert failure == f"the proxy http://{proxy.address} rejected the user name or password (HTTP 407)"
     assert PASSWORD not in failure
 
 

@@ -44,8 +44,8 @@ def test_targets_are_read_from_a_variable_or_its_file(tmp_path):
     ("section", "message"),
     [
         ("targets: [far]", "replication.targets: expected a section with a name for each entry"),
-        ("targets: far", "expected an object in JSON"),
-        (f"targets: {{'a:b': {{{KEYS}}}}}", "a name has up to 64"),
+        ("targets: far", "expected a JSON object"),
+        (f"targets: {{'a:b': {{{KEYS}}}}}", "a name can contain up to 64"),
         ("targets: {far: {access_key: key}}", "replication.targets.far.+secret_key: must be set"),
         (f"targets: {{far: {{endpont: x, {KEYS}}}}}", "did you mean endpoint"),
         (f"targets: {{far: {{endpoint: 'far:9000', {KEYS}}}}}", "is not a URL"),

@@ -173,7 +173,7 @@ REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"operation": "PutObject", "truncate": 1}, "the reply to PutObject has none. Use disconnect"),
     ({"hold": True, "when": "body"}, "For a hold, when must be 'before' or 'after'"),
     ({"error": "404"}, "a code such as 'NoSuchKey', which has the status 404"),
-    ({"required": True}, "CreateFault has no member 'required'"),
+    ({"required": True}, "CreateFault has no field 'required'"),
 ]
 
 

@@ -51,7 +51,7 @@ class UpkeepPlugin:
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
-        text = "read and check all stored data, also while the server runs"
+        text = "read and check all stored data, even while the server is running"
         return (
             CommandSpec(
                 name="scrub",
@@ -85,7 +85,7 @@ def _scrub_task(upkeep: UpkeepSettings) -> BackgroundTask:
         if not services.storage.capabilities.scrub:
             return
         if not has_waited:
-            services.report("scrub", "waits for its next slice")
+            services.report("scrub", "waiting for its next slice")
             turn = upkeep.scrub_days * 24 * 3600 / len(ENDINGS)
             await asyncio.sleep(turn if services.metadata.fresh else min(upkeep.interval, SCRUB_DELAY))
             has_waited = True

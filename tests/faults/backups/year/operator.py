@@ -35,7 +35,7 @@ def recover(store: WatchedStore) -> None:
             store.command(*words, status=1)
             numbers = {int(words[words.index("--number") + 1]), *store.lacking_files()}
             _remove(store, ["backups", "remove", *map(str, numbers), "--config", str(store.configure())])
-        if words := printed(text.partition("Remove the cause")[2], "backups", "check"):
+        if words := printed(text.partition("Fix the cause")[2], "backups", "check"):
             store.command(*words, status=None)
         store.make_backup()
     assert not remedies(store), "the remedies do not end the problems"

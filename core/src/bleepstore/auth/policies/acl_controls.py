@@ -128,7 +128,7 @@ def _require_private(x: Exchange, body: bytes) -> None:
             for grant in document.grants or ()
         )
     if not is_private:
-        message = "The dialect of this store has only the ACL private. Give access with a bucket policy."
+        message = "This store's dialect supports only the private ACL. Use a bucket policy to grant access."
         raise S3Error("NotImplemented", message)
 
 

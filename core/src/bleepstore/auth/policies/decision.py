@@ -148,7 +148,7 @@ async def _decide_for_user(access: Access, user: User, account_decision: Decisio
     if user_decision is _ALLOW:
         # The policies of a user can only give permissions that its account has.
         if account_decision is not _ALLOW:
-            access.rule = f"{access.rule}, but the account of user {user.name} does not have this right"
+            access.rule = f"{access.rule}, but the account of user {user.name} does not have this permission"
         return account_decision
 
     # The user's policies do not decide. The bucket policy or an ACL can still allow the access to this user,

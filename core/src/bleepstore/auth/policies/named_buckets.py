@@ -84,12 +84,12 @@ def _warn(services: Services, setting: str, bucket: BucketRecord, *, is_older: b
     keys = {user.user_id: user.access_key for user in auth.users} | {auth.user_id: auth.access_key}
     owner = keys.get(bucket.owner)
     result = (
-        "It is accepted because it is older than the upgrade, but a new bucket of this name would be refused"
+        "It is accepted because it predates the upgrade, but a new bucket with this name would be refused"
         if is_older
         else "It is refused"
     )
     remedy = (
-        "Its owner is missing in auth.users"
+        "Its owner is missing from auth.users"
         if owner is None
         else f"If you mean this bucket, write {owner}/{bucket.name}"
     )

@@ -147,7 +147,7 @@ def read_conditions(
     conditions = list[Condition]()
     for name, keys in block.items():
         if not isinstance(keys, Mapping) or not keys:
-            raise InvalidCondition(f"The condition {name} must name keys")
+            raise InvalidCondition(f"The condition {name} must contain condition keys")
         for key, values in keys.items():
             condition = _read(str(name), str(key), values, about, allow=allow)
 
@@ -219,7 +219,7 @@ def _read(name: str, key: str, values: Any, about: Subject, *, allow: bool) -> C
             texts += [account_number(text) for text in texts]
         wanted = tuple(definition.convert(text) for text in texts)
     except ValueError:
-        raise InvalidCondition(f"Invalid value of the condition key {key[:128]} for {operator}") from None
+        raise InvalidCondition(f"Invalid value for the condition key {key[:128]} for {operator}") from None
 
     if tests_absence:
         result_if_missing = any(wanted)  # "Null": true requires that the key is missing

@@ -47,8 +47,8 @@ def policy_mistakes(policy: Mapping[str, Any]) -> Iterator[tuple[Path, str]]:
             effect = "allows" if statement["Effect"] == "Allow" else "denies"
             yield (
                 (*at, *inside),
-                f"{arn} names no objects, so the statement {effect} {actions[0]} for none of them; "
-                f"add {arn.removesuffix('/')}/*",
+                f"{arn} matches no objects, so the statement {effect} {actions[0]} for none of them; add "
+                f"{arn.removesuffix('/')}/*",
             )
 
 

@@ -90,7 +90,7 @@ def read_policy(encoded: str) -> PostPolicy:
     if not isinstance(conditions, list):
         raise _invalid("Policy missing conditions.")
     if document.keys() - {"expiration", "conditions"}:
-        raise _invalid("Unexpected: 'expiration' and 'conditions' are all that a policy has.")
+        raise _invalid("Unexpected: 'expiration' and 'conditions' are the only fields allowed in a policy.")
     read = []
     length = None
     for condition in conditions:

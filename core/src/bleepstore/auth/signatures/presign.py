@@ -45,12 +45,12 @@ def presign(
     ValueError.
     """
     if not 1 <= expires <= WEEK:
-        raise ValueError(f"expires must be 1 to {WEEK} seconds")
+        raise ValueError(f"expires must be between 1 and {WEEK} seconds")
     parts = urlsplit(endpoint)
     if parts.scheme not in ("http", "https") or not parts.netloc:
         raise ValueError(f"{endpoint!r} is not an http:// or https:// address")
     if not bucket or not key:
-        raise ValueError("a bucket and a key are needed")
+        raise ValueError("a bucket and a key are required")
     secret = secret_key.reveal() if isinstance(secret_key, Secret) else secret_key
     host = f"{bucket}.{parts.netloc}" if virtual else parts.netloc
     path = parts.path.rstrip("/") + quote(f"/{key}" if virtual else f"/{bucket}/{key}", safe="/-._~")

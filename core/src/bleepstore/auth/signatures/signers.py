@@ -44,7 +44,7 @@ async def renewed_identity(x: Exchange) -> Identity:
     renewed, _ = await find_signer(x, x.services.accounts, access_key, identity.signature, token)
     if identity.key_hash not in (None, renewed.key_hash):
         error = S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
-        error.add_note("the access key got another secret key or another user during the request")
+        error.add_note("the access key's secret key or user changed during the request")
         raise error
     return renewed
 

@@ -286,7 +286,7 @@ class SignatureV4(TimedAuthenticator):
         header_names = tuple(signed.split(";"))
         distinct_names = frozenset(header_names)
         if len(header_names) - len(distinct_names) > MAX_REPEATED_NAMES:
-            raise fault("SignedHeaders repeats names of headers.")
+            raise fault("SignedHeaders contains duplicate header names.")
 
         service = x.operation.service
         return Signer(
@@ -345,7 +345,7 @@ def _check_signed_headers(x: Exchange, claim: Claim) -> None:
     """Reject unsigned ``x-amz-`` headers: they could change what a signed request does."""
     signed_names = claim.signer.known
     if "host" not in signed_names or not claim.signer.signed.isascii():
-        message = "SignedHeaders must be names of headers, and contain host."
+        message = "SignedHeaders must be a list of header names that includes host."
         if claim.presigned:
             raise _query_error(f"X-Amz-{message}")
         raise _malformed(message)
@@ -482,8 +482,8 @@ def _version_2_error() -> S3Error:
         "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.",
     )
     error.add_note(
-        "signed by Signature Version 2: configure the client for s3v4 (boto3: "
-        "Config(signature_version='s3v4'); AWS CLI: aws configure set default.s3.signature_version s3v4), "
-        "or set auth.legacy_sigv2"
+        "signed with Signature Version 2: configure the client for s3v4 (boto3: "
+        "Config(signature_version='s3v4'); AWS CLI: aws configure set default.s3.signature_version s3v4), or "
+        "set auth.legacy_sigv2"
     )
     return error

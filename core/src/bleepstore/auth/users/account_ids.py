@@ -66,8 +66,8 @@ async def fill_account_ids(
     for number, user in enumerate(auth.users):
         if user.user_id == first:
             raise ConfigError(
-                f"auth.users[{number}].user_id: {first} is the first account's id in this store; "
-                "remove this setting, or give the first account another id with auth.user_id"
+                f"auth.users[{number}].user_id: {first} is the root account's id in this store; remove this "
+                "setting, or give the root account a different id with auth.user_id"
             )
     taken = {first, kept}
     users = tuple(
@@ -137,9 +137,8 @@ async def unowned_buckets(auth: AuthSettings, metadata: MetadataEngine) -> str |
     if len(unknown) > MAX_NAMES:
         descriptions.append(f"and the buckets of {len(unknown) - MAX_NAMES} more owners")
     return (
-        "the owners of these buckets are not configured: "
-        f"{'; '.join(descriptions)}. "
-        "To use them, set auth.user_id, or user_id in auth.users, to the id of the owner"
+        f"the owners of these buckets are not configured: {'; '.join(descriptions)}. To use them, set "
+        "auth.user_id, or user_id in auth.users, to the owner's id"
     )
 
 

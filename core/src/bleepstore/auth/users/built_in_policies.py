@@ -93,11 +93,11 @@ def bucket_and_folder(place: str) -> tuple[str, str]:
     """
     bucket, _, folder = place.partition("/")
     if not _BUCKET.fullmatch(bucket):
-        raise ValueError(f"{bucket!r} is not the name of a bucket")
+        raise ValueError(f"{bucket!r} is not a valid bucket name")
     if folder and not folder.endswith("/"):
         folder += "/"
     if re.search(r"[\ud800-\udfff]", folder) or len(folder.encode()) > _MAX_KEY_BYTES:
-        raise ValueError(f"a folder must have at most {_MAX_KEY_BYTES} bytes of UTF-8")
+        raise ValueError(f"a folder name must be at most {_MAX_KEY_BYTES} bytes of UTF-8")
     return bucket, folder
 
 
@@ -116,7 +116,7 @@ def call_to_grant(rights: str, bucket: str = "") -> tuple[str, dict[str, str]]:
 
 def _check_rights(rights: str) -> None:
     if rights not in RIGHTS:
-        raise ValueError(f"the rights must be one of {', '.join(RIGHTS)}")
+        raise ValueError(f"the permissions must be one of {', '.join(RIGHTS)}")
 
 
 def _policy_name(rights: str, place: str) -> str:

@@ -23,8 +23,8 @@ def check_access_key(access_key: str) -> None:
     for position, character in enumerate(access_key, 1):
         if not ACCESS_KEY.fullmatch(character):
             raise ValueError(
-                f"access key has {character!a} at position {position}: Signature Version 4 cannot carry "
-                "spaces, commas, slashes, or characters other than visible ASCII"
+                f"access key contains {character!a} at position {position}: Signature Version 4 does not "
+                "allow spaces, commas, slashes, or characters other than visible ASCII"
             )
 
 

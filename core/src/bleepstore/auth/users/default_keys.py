@@ -23,7 +23,7 @@ from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, DefaultS
 READS = frozenset({"GET", "HEAD"})
 
 _ORIGIN = re.compile(r"[a-z][a-z0-9+.-]*://(\[[0-9a-f:.]+\]|[^\s/:@,\[\]]+)(?::[0-9]+)?", re.IGNORECASE)
-_OWN_PAIR = "configure a key pair of your own (auth.access_key and auth.secret_key)"
+_OWN_PAIR = "configure your own credentials (auth.access_key and auth.secret_key)"
 
 
 class DefaultKeyGuard(Authenticator):
@@ -84,8 +84,8 @@ class DefaultKeyGuard(Authenticator):
         if not (self._is_configured or is_from_this_machine(x)):
             raise S3Error(
                 "AccessDenied",
-                "The default key pair works only for clients on this machine, and not through a proxy: "
-                f"{_OWN_PAIR}.",
+                "Unless they are set in the configuration, the default credentials work only for clients on "
+                f"this machine, and not through a proxy: {_OWN_PAIR}.",
             )
         if x.host not in self._accepted_hosts:
             self._check_host(x.host)
@@ -102,8 +102,8 @@ class DefaultKeyGuard(Authenticator):
         if not is_private_name(host, self._names):
             raise S3Error(
                 "AccessDenied",
-                "The default key pair is not accepted for a host name that someone else could register: add "
-                f"{hostname(host)[:253]} to server.domains, or {_OWN_PAIR}.",
+                "The default credentials are not accepted for a host name that someone else could register: "
+                f"add {hostname(host)[:253]} to server.domains, or {_OWN_PAIR}.",
             )
         # A header that is too long for a name and a port is not cached.
         if len(host) < 300 and len(self._accepted_hosts) < 1024:
@@ -113,8 +113,8 @@ class DefaultKeyGuard(Authenticator):
         if origin := await self.foreign_origin(x):
             raise S3Error(
                 "AccessDenied",
-                "The default key pair is not accepted for writes from a web page of another site: allow "
-                f"{x.method} from the origin {origin} in a CORS rule of the bucket, or {_OWN_PAIR}.",
+                "The default credentials are not accepted for writes from a web page on another site: allow "
+                f"{x.method} from the origin {origin} in the bucket's CORS rules, or {_OWN_PAIR}.",
             )
 
     async def foreign_origin(self, x: Exchange) -> str | None:

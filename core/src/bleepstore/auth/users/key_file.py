@@ -45,8 +45,8 @@ _COMMENT = re.compile(rb"[\xef\xbb\xbf\xfe\xff\0\s]*#(.*\s|\W*$)")
 """A ``#`` and then words or only punctuation, even in UTF-16. A random key can also begin with ``#``."""
 
 MISSING_FILE = (
-    "if users have keys, restore the file or copy it from another node. For the first user of a cluster, "
-    "write the output of `openssl rand -hex 32` into it, and copy it to all nodes"
+    "if users have access keys, restore the file or copy it from another node. For the first user of a "
+    "cluster, write the output of `openssl rand -hex 32` into it, and copy it to all nodes"
 )
 
 
@@ -189,8 +189,8 @@ class KeyFile:
             if is_separate_volume:
                 # The default file would be outside of the volume, and be lost with a container.
                 raise KeyFileUnusable(
-                    f"auth.key_file: must be set, because {folder} is a separate volume: "
-                    "choose a file outside of it that is kept as long as the data"
+                    f"auth.key_file: must be set, because {folder} is a separate volume: choose a file "
+                    "outside it that persists as long as the data"
                 )
 
         # If another process was faster, its file must stay: a key pair may already depend on it.

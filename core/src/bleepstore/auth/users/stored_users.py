@@ -171,9 +171,9 @@ class StoredUsers:
         if names.key_file:
             source = "from another node or " if self._metadata.replicated else ""
             remedy = (
-                f"Restore the file {source}from your copy; the server needs no restart. If it is lost, "
-                "remove the access keys of these users with `bleepstore user key NAME --remove ACCESS_KEY`, "
-                "and create new ones with `bleepstore user key NAME`."
+                f"Restore the file {source}from your copy; no restart is needed. If it is lost, remove the "
+                "access keys of these users with `bleepstore user key NAME --remove ACCESS_KEY`, and create "
+                "new ones with `bleepstore user key NAME`."
             )
             text = f"{self._key_file_fault(names.key_file)}."
             problems.append(
@@ -190,8 +190,8 @@ class StoredUsers:
 
     def _key_file_fault(self, names: Sequence[str]) -> str:
         return (
-            f"auth.key_file: {self._key_file.path} does not have the key of these users, who cannot sign: "
-            f"{_listed(names)}"
+            f"auth.key_file: {self._key_file.path} does not contain the key for these users, so they cannot "
+            f"sign requests: {_listed(names)}"
         )
 
     async def _without_secret(self) -> _WithoutSecret:
@@ -280,8 +280,8 @@ class StoredUsers:
 
 def _configuration_fault(names: Sequence[str]) -> str:
     return (
-        "users: these users can no longer sign, because only the configuration had their secret key: "
-        f"{_listed(names)}"
+        "users: these users can no longer sign requests, because their secret keys were only in the "
+        f"configuration: {_listed(names)}"
     )
 
 

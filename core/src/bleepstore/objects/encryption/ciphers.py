@@ -108,7 +108,7 @@ class BlobCipher:
     def decrypt(self, blocks: Sequence[Buffer], first: int, *, ends: bool) -> bytes:
         """The inverse of :meth:`encrypt`. Raises Damaged."""
         if len(blocks[-1]) <= TAG:
-            raise Damaged(f"blob {self._blob} is cut short")
+            raise Damaged(f"blob {self._blob} is truncated")
         try:
             return _each(self._aes.decrypt_into, blocks, first, -TAG, ends=ends)
         except primitives().invalid_tag:
@@ -130,7 +130,7 @@ class BlobCipher:
             raise self._damaged() from None
 
     def _damaged(self) -> Damaged:
-        return Damaged(f"blob {self._blob} is not what was encrypted")
+        return Damaged(f"blob {self._blob} does not match the data that was encrypted")
 
 
 def split(data: Buffer, size: int) -> list[Buffer]:

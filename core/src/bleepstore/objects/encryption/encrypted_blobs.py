@@ -112,7 +112,7 @@ class DecryptingReader(BlobReader):
             if blocks and not 0 < self._end - self._next * BLOCK <= BLOCK:
                 plain = self._cipher.decrypt(blocks, first, ends=self._next * STORED_BLOCK >= self._blob.size)
                 return plain[max(self._start - first * BLOCK, 0) : self._end - first * BLOCK]
-        raise Damaged(f"blob {self._blob.name} is cut short")
+        raise Damaged(f"blob {self._blob.name} is truncated")
 
     def _blocks(self, view: memoryview) -> Iterator[Buffer]:
         """The encrypted blocks that end in this piece."""

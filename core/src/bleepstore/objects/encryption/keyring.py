@@ -109,7 +109,7 @@ class Keyring:
             with self._logging():
                 key = next((key for key in await self._metadata.data_keys() if key.id == id), None)
                 if key is None:
-                    raise KeyUnavailable(f"the data key {id} is missing in the metadata: restore a backup")
+                    raise KeyUnavailable(f"the data key {id} is missing from the metadata: restore a backup")
                 secret = await self._remember(key)
         return secret
 
@@ -131,7 +131,7 @@ class Keyring:
         settings = self.settings
         default = settings.kms_key or settings.root_kms_key or (MANAGED_KEY if settings.kms == LOCAL else "")
         if not (name or default):
-            message = "Name a KMS key: this server has no default key (encryption.kms_key)."
+            message = "Specify a KMS key: this server has no default key (encryption.kms_key)."
             raise S3Error("KMS.NotFoundException", message)
         with self._logging():
             try:
@@ -144,9 +144,7 @@ class Keyring:
                 with suppress(UnknownKey):
                     if await self._describe(allowed) == arn:
                         return arn
-        raise S3Error(
-            "AccessDenied", "The KMS key is not among the keys of this server (encryption.kms_keys)."
-        )
+        raise S3Error("AccessDenied", "The KMS key is not one of this server's keys (encryption.kms_keys).")
 
     # --- for operators --------------------------------------------------------------------------------
 
@@ -212,12 +210,12 @@ class Keyring:
                 wrapper = await self._wrapper(newest.kms_key, newest)
                 await self._create(newest.kms_key, newest.generation + 1, wrapper)
             except KeyUnavailable as fault:
-                failed.append((newest, f"has no new generation: {fault}"))
+                failed.append((newest, f"was not rotated: {fault}"))
         for key in keys:
             try:
                 await self._wrap_again(key)
             except KeyUnavailable as fault:
-                failed.append((key, f"is not wrapped again: {fault}"))
+                failed.append((key, f"was not rewrapped: {fault}"))
         return len(await self._metadata.data_keys()), failed
 
     # --- data keys ------------------------------------------------------------------------------------
@@ -245,7 +243,7 @@ class Keyring:
                 alias_is_fresh = True
                 continue
             if newest is None and kms_key and len({key.kms_key for key in keys} - {""}) >= MAX_KMS_KEYS:
-                raise S3Error("InvalidRequest", f"This server uses at most {MAX_KMS_KEYS} KMS keys.")
+                raise S3Error("InvalidRequest", f"This server supports at most {MAX_KMS_KEYS} KMS keys.")
             if is_root:
                 await self._check_root(keys)
             await self._create(kms_key, 1 if newest is None else newest.generation + 1, wrapper)
@@ -279,7 +277,7 @@ class Keyring:
             wrapped = await provider.wrap(wrapper.key, secret, context_of(key))
             # A key that the server may wrap but not unwrap would lose all its objects at the next start.
             if await provider.unwrap(wrapper.key, wrapped, context_of(key)) != secret:
-                raise KeyUnavailable(f"the key provider {wrapper.provider} returns a wrong data key")
+                raise KeyUnavailable(f"the key provider {wrapper.provider} returned the wrong data key")
         return replace(key, provider=wrapper.provider, provider_key=wrapper.key, wrapped=wrapped)
 
     async def _remember(self, key: DataKey) -> bytes:

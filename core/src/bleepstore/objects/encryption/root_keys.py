@@ -134,7 +134,7 @@ class LocalProvider(KeyProvider):
         if root is None:
             file = self._settings.root_key_file
             source = "encryption.root_key" if file is None else f"encryption.root_key_file: {file}"
-            raise KeyUnavailable(f"{source}: is not the root key of this store: restore the right key")
+            raise KeyUnavailable(f"{source}: is not this store's root key: restore the correct key")
         cipher = primitives().aes_gcm(primitives().derive(root, b"", b"wrap"))
         nonce = wrapped[_FINGERPRINT:][:_NONCE]
         encrypted = wrapped[_FINGERPRINT + _NONCE :]

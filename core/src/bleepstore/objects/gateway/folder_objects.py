@@ -45,7 +45,7 @@ from bleepstore.storage.native import NativeStaged
 from bleepstore.storage.watched import WatchedBackend
 
 READ_ONLY = "the folder is served read-only"
-EXCLUDED = "This key has a name that is not served: see the server's setting storage.files.exclude."
+EXCLUDED = "This key contains a name that is not served: see the server's setting storage.files.exclude."
 
 
 def _has_precondition(command: CommitObject | CompleteUpload | DeleteObject) -> bool:
@@ -196,7 +196,7 @@ class FolderObjects(GatewayObjects):
             raise S3Error(
                 "NotImplemented",
                 "This server keeps objects as ordinary files, and cannot encrypt them. It accepts only "
-                f"{SSE_S3}, and only if storage.encrypted_at_rest says that the disk is encrypted.",
+                f"{SSE_S3}, and only if storage.encrypted_at_rest declares that the disk is encrypted.",
                 Header="x-amz-server-side-encryption",
             )
 

@@ -69,8 +69,8 @@ PIECE = 256 * 1024
 """Size of the pieces of a body. It is small because the backends have their own buffers."""
 BATCH = 1000
 NO_SSE_C = (
-    "This gateway does not support customer-provided keys (SSE-C), which need a service with the API of S3 "
-    "and an HTTPS connection to it. Use AES256 or aws:kms."
+    "This gateway does not support customer-provided keys (SSE-C), which need an S3-compatible service and "
+    "an HTTPS connection to it. Use AES256 or aws:kms."
 )
 
 log = logging.getLogger("bleepstore.objects")
@@ -361,7 +361,7 @@ class GatewayObjects(ObjectStore):
                     continue
                 except (StorageFault, Refused) as fault:
                     log.warning(
-                        "cannot tell whether a write of %s succeeded, will ask %s again: %s",
+                        "cannot tell whether a write of %s succeeded, will query %s again: %s",
                         intent.key,
                         self.gateway.engines.upstream,
                         fault,

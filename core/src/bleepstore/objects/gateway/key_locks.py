@@ -33,7 +33,7 @@ class KeyLocks:
                 async with asyncio.timeout(seconds):
                     await lock.acquire()
             except TimeoutError:
-                raise Unavailable("too many writes of this key are waiting") from None
+                raise Unavailable("too many writes to this key are waiting") from None
             try:
                 yield
             finally:

@@ -95,7 +95,7 @@ async def adopt(
             reservation=reservation,
         )
         return done
-    raise Unavailable(f"{name}: the object changes in the cloud faster than it can be read")
+    raise Unavailable(f"{name}: the object is changing in the cloud faster than it can be read")
 
 
 async def _row(engines: Engines, found: UpstreamObject, seq: int) -> ObjectRecord | None:

@@ -172,7 +172,8 @@ class Gateway:
 
         if self._tasks:
             log.warning(
-                "interrupting %d writes to %s: the next start finds out which of them succeeded",
+                "interrupting %d writes to %s: the server will determine at its next startup which of them "
+                "succeeded",
                 len(self._tasks),
                 self.engines.upstream,
             )
@@ -299,7 +300,7 @@ class Gateway:
     ) -> None:
         """Record a write whose intent was released before its bytes arrived."""
         # Otherwise these bytes would be served with the ACL of the object that they replaced.
-        log.warning("a write of %s reached %s after it was given up", command.key, self.engines.upstream)
+        log.warning("a write of %s reached %s after it was abandoned", command.key, self.engines.upstream)
         command = replace(command, condition=Condition(), reservation=None)
         with self.acting() as reservation:
             await self._reserve(reservation, write.fingerprint, command)
@@ -488,10 +489,10 @@ class Gateway:
                 return await recorded_result(self.engines, bucket, command, expected)
         except (*FAULTS, TimeoutError) as fault:
             log.warning(
-                "cannot tell whether a write of %s succeeded, will ask %s again: %s",
+                "cannot tell whether a write of %s succeeded, will query %s again: %s",
                 command.key,
                 self.engines.upstream,
-                str(fault) or "no answer",
+                str(fault) or "no response",
             )
             self.check_later(command.bucket, command.key)
         return None

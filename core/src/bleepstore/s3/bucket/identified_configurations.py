@@ -65,7 +65,7 @@ class IdentifiedConfigurations(HashableValue):
         # If a misspelled filter were ignored, the configuration would apply to all objects.
         requested: Any = await read_document(x, self.shape, skipped=())
         if requested.id != id:
-            message = f"The Id in the document must be that in the URL, {id[:64]}."
+            message = f"The Id in the document must match the one in the URL, {id[:64]}."
             raise S3Error("MalformedXML", message)
         if not _is_id(id):
             message = "The Id must have 1 to 64 letters, digits, periods, dashes or underscores."

@@ -91,7 +91,7 @@ class BucketListener:
         metadata = self._x.services.metadata
         reads = metadata.watch_reads
         if reads is None:
-            raise S3Error("NotImplemented", "The metadata engine of this server cannot store watched events.")
+            raise S3Error("NotImplemented", "The server's metadata engine cannot store watched events.")
         await self._check_scope()
         self._listeners.limit.add(self, current_holder())
         try:
@@ -201,7 +201,7 @@ class BucketListener:
         account = self._x.identity.account
         if x.bucket is None:
             if account is None or not account.is_administrator:  # the writes of all accounts pay for it
-                raise access_denied("only the first account and its users can listen to all buckets")
+                raise access_denied("only the root account and its users can listen to all buckets")
             if await are_buckets_hidden(x):
                 raise denied(x)
         elif x.bucket.id != self._bucket_id:

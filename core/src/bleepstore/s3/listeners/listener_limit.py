@@ -45,7 +45,9 @@ class ListenerLimit:
         if len(self._holders) >= MAX_LISTENERS:
             yielding = yielding_holder({key: len(held) for key, held in self._by_holder.items()}, holder)
             if yielding is None:
-                raise S3Error("SlowDown", "Too many clients listen for events. Close a listener first.")
+                raise S3Error(
+                    "SlowDown", "Too many clients are listening for events. Close a listener first."
+                )
             self._by_holder[yielding][-1].end("the server has too many listeners, and its user has the most")
         self._holders[listener] = holder
         self._by_holder.setdefault(holder, []).append(listener)
@@ -76,9 +78,9 @@ class ListenerLimit:
         self._batches[listener] = size
         self._bytes[holder] += size
         while self._bytes[holder] > MAX_USER_BYTES:
-            self._oldest(holder).abort("the listeners of its user have too many unread events")
+            self._oldest(holder).abort("its user's listeners have too many unread events")
         while self._bytes.total() > MAX_BYTES:
-            cause = "the listeners of the server have too many unread events, and its user has the most"
+            cause = "the server's listeners have too many unread events, and its user has the most"
             self._oldest(largest_holder(self._bytes)).abort(cause)
 
     def release(self, listener: LimitedListener) -> None:

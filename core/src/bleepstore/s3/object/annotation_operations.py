@@ -149,7 +149,7 @@ async def delete_object_annotation(x: Exchange) -> Reply:
 def _reads(x: Exchange) -> AnnotationReads:
     reads = x.services.metadata.annotation_reads
     if reads is None:
-        raise S3Error("NotImplemented", "The metadata engine of this server does not store annotations.")
+        raise S3Error("NotImplemented", "The server's metadata engine does not store annotations.")
     return reads
 
 

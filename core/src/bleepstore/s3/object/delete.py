@@ -81,7 +81,7 @@ async def delete_object(x: Exchange) -> Reply:
     replica, _ = await requested_replica(x, REPLICATE_DELETE)
     if replica is not None and (version is not None or condition.if_match is not None):
         raise S3Error(
-            "InvalidRequest", "The replica of a delete marker can have no versionId and no condition."
+            "InvalidRequest", "The replica of a delete marker cannot have a versionId or a condition."
         )
 
     deleted = await _delete(x, x.key, version, condition, replica)
@@ -159,7 +159,7 @@ async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> lis
         outcome = next(outcomes) if refusal is None else refusal
         # NotMounted is raised as it is, because it has its own message for the client.
         if isinstance(outcome, OUTAGES) and not isinstance(outcome, NotMounted):
-            log.warning("%s is answered 503, request %s: %s", x.operation.name, x.request_id, outcome)
+            log.warning("%s failed with status 503, request %s: %s", x.operation.name, x.request_id, outcome)
             raise S3Error("ServiceUnavailable")
         if isinstance(outcome, BaseException):
             raise outcome
@@ -254,7 +254,7 @@ def _deletion_id(x: Exchange) -> str:
     if digits is None:
         return ""
     if not re.fullmatch("[0-9a-f]{12}", digits):
-        raise invalid_argument(f"{DELETION_ID} must be 12 lower-case hex digits.", DELETION_ID, digits)
+        raise invalid_argument(f"{DELETION_ID} must be 12 lowercase hex digits.", DELETION_ID, digits)
     return digits if VERSIONING in x.loaded_bucket.documents else ""
 
 

@@ -159,7 +159,7 @@ async def _get_again(x: Exchange) -> Reply:
                 return await get_loaded(x)
             except CHANGED:
                 continue
-    raise Unavailable(f"{key} is overwritten faster than it can be read")
+    raise Unavailable(f"{key} is being overwritten faster than it can be read")
 
 
 def _stored_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:

@@ -41,7 +41,7 @@ async def _add_tags(x: Exchange, added: bytes | None) -> Reply:
 
     async def all_tags() -> bytes | None:
         if not await may_read_tags(x, x.loaded_object, x.bucket, x.query.get("versionId")):
-            raise S3Error("AccessDenied", "Adding tags also needs the permission to read them.")
+            raise S3Error("AccessDenied", "Adding tags also requires permission to read them.")
         tags = with_tags(x.loaded_object.properties.tags, added)
         await authorize_facts(x, request_tag_facts(dict(tag_pairs(tags))))
         return tags

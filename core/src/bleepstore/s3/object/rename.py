@@ -80,9 +80,7 @@ def _command(x: Exchange) -> RenameObject:
     header = x.headers.get(SOURCE_HEADER)
     token = x.headers.get(TOKEN)
     if not header:
-        raise invalid_argument(
-            f"RenameObject needs the key of the source in {SOURCE_HEADER}.", SOURCE_HEADER, ""
-        )
+        raise invalid_argument(f"RenameObject needs the source key in {SOURCE_HEADER}.", SOURCE_HEADER, "")
     if "versionId" in x.query:
         raise invalid_argument(
             "This operation does not accept a version-id.", "versionId", x.query["versionId"]

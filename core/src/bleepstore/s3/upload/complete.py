@@ -289,7 +289,7 @@ async def _verify_late_checksum(
     x: Exchange, upload: UploadRecord, parts: Sequence[PartRecord], algorithm: str
 ) -> None:
     if upload.algorithm is not None:
-        raise _unverifiable(algorithm, f"the upload has the algorithm {upload.algorithm}")
+        raise _unverifiable(algorithm, f"the upload uses the algorithm {upload.algorithm}")
     encryption = upload.properties.attributes.encryption
     if encryption is not None and encryption.algorithm == SSE_C:
         raise _unverifiable(algorithm, "the parts are encrypted with a customer-provided key")
@@ -335,5 +335,5 @@ async def _add_part(x: Exchange, upload: UploadRecord, part: PartRecord, checksu
 
 def _unverifiable(algorithm: str, cause: str) -> S3Error:
     header = ALGORITHMS[algorithm].header
-    message = f"{header} cannot be verified, because {cause}. Name {algorithm} in CreateMultipartUpload."
+    message = f"{header} cannot be verified, because {cause}. Specify {algorithm} in CreateMultipartUpload."
     return S3Error("NotImplemented", message, Header=header)

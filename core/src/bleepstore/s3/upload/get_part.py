@@ -56,7 +56,7 @@ async def get_part(x: Exchange) -> Reply:
             await authorize_again(x)
             if record is None and x.upload == upload:
                 raise  # no part was replaced, so the bytes are lost
-    raise Unavailable(f"part {number} of {x.key} is replaced faster than it can be read")
+    raise Unavailable(f"part {number} of {x.key} is being replaced faster than it can be read")
 
 
 def _check_request(x: Exchange) -> None:
@@ -122,7 +122,7 @@ async def _completed_part(
     if storage_class in ARCHIVE_CLASSES and x.services.settings.storage.cold_classes == "archive":
         raise S3Error("InvalidObjectState", StorageClass=storage_class)  # even if it is restored
     if metadata.iam_seq is None or record.segments is None:
-        message = "The metadata engine of this server does not keep the part numbers of a completed upload."
+        message = "The server's metadata engine does not keep the part numbers of a completed upload."
         raise S3Error("NotImplemented", f"{message} Use GetObject instead.")
     if await is_renumbered(metadata, upload):
         raise S3Error("InvalidRequest", _RENUMBERED)

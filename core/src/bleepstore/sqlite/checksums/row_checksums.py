@@ -161,8 +161,8 @@ def begin_checksums(database: sqlite3.Connection) -> None:
     is_new_store = database.execute("SELECT seq FROM state").fetchone() == (0,)
     if has_checksum_tables(database) and not is_new_store:
         log.warning(
-            "the checksums of the metadata's rows cannot be trusted, for example because an older release "
-            "has run, so the rows get new ones; damage from before now is not found"
+            "the metadata row checksums cannot be trusted, for example because an older release has run, so "
+            "they are being recomputed; existing damage will not be detected"
         )
 
     complete_tables = len(CHECKSUMMED) if is_new_store else 0  # empty tables are complete

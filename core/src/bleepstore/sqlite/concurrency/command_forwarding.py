@@ -211,7 +211,7 @@ class CommandServer:
         if self.workers:
             await asyncio.wait([worker.closed for worker in self.workers], timeout=seconds)
         for worker in list(self.workers):
-            log.warning("closing the connection to a worker that did not answer before the writer stops")
+            log.warning("closing the connection to a worker that did not answer before the writer stopped")
             worker.transport.abort()
         if self.workers:
             await asyncio.wait([worker.closed for worker in self.workers])
@@ -362,7 +362,7 @@ class CommandClient(_End):
             greeting = bytes(payload)
             self.open = (number, greeting) == (WRITER, READY)
             if greeting.startswith(b"ready") and not self.open:
-                text = "the writer process runs another version of BleepStore: restart the server"
+                text = "the writer process is running a different version of BleepStore: restart the server"
                 self._greeting.set_exception(MetadataFailed(text))
             else:
                 self._greeting.set_result(self.open)
@@ -380,7 +380,7 @@ class CommandClient(_End):
             del self._waiting[number]
             self._sent -= size
         except Exception:
-            log.exception("cannot decode a reply of the writer process")
+            log.exception("cannot decode a reply from the writer process")
             self.open = False
             self.transport.abort()
 
@@ -399,7 +399,7 @@ class CommandClient(_End):
         waiting, self._waiting = self._waiting, {}
         for future, _, _ in waiting.values():
             if not future.done():
-                future.set_exception(MetadataOutage("the writer process has ended"))
+                future.set_exception(MetadataOutage("the writer process has exited"))
         super().connection_lost(exc)
 
 

@@ -36,8 +36,8 @@ _U64 = struct.Struct("Q")  # native, which is one store and one load: no process
 NOBODY = (1 << 64) - 1
 """The seq that a process publishes while it reads nothing. It is higher than any real seq."""
 NO_SHARED_MEMORY = (
-    "this file system has no shared mmap, which the database needs: set metadata.sqlite.path (in a cluster, "
-    "metadata.raft.path) to a file on a local disk, or mount mergerfs with cache.files=auto-full"
+    "this file system does not support shared mmap, which the database needs: set metadata.sqlite.path (in a "
+    "cluster, metadata.raft.path) to a file on a local disk, or mount mergerfs with cache.files=auto-full"
 )
 """mmap(2) fails with ENODEV there. mergerfs describes the option in its README, "page caching"."""
 BACKUP = "backup-"

@@ -55,7 +55,7 @@ def listen(path: Path, role: IO[bytes] | None) -> socket.socket:
             stack.pop_all()
             log.info("%s %s, so the socket is in %s", path.parent, cause, folder)
             return listening
-    text = f"{cause}, and no folder for temporary files can: set TMPDIR to a folder on a local disk"
+    text = f"{cause}, and neither can any temporary folder: set TMPDIR to a folder on a local disk"
     raise OSError(errno.EOPNOTSUPP, text, str(path.parent))
 
 

@@ -53,7 +53,8 @@ def _metadata_remedy(size: int, disks: Sequence[DiskStatus], file_system: int | 
         return remedy
     drain = f"`bleepstore disks drain {shlex.quote(printable(shared.path))}`"
     return (
-        f"{remedy} Or move its objects to the other disks with {drain}. If they lack the space, first {ADD}."
+        f"{remedy} Or move its objects to the other disks with {drain}. If they do not have enough space, "
+        f"first {ADD}."
     )
 
 
@@ -63,14 +64,14 @@ def _objects_problem(size: int, free: int, disks: Sequence[DiskStatus]) -> Probl
     is_full = all(disk.free < full_below(disk.size) for disk in active)
     space = f"{format_bytes(free)} of {format_bytes(size)} are free"
     if any(disk.state == "draining" or (disk.fault and disk.state == "active") for disk in disks):
-        space += ", without the free space of missing and draining disks"
+        space += ", not counting missing and draining disks"
     return Problem(
         kind="disk-full" if is_full else "disk-nearly-full",
         subject="objects",
         severity="critical" if is_full else "warning",
-        text=f"The disks of the objects are full: {space}. Writes that need them fail with 507."
+        text=f"The object disks are full: {space}. Writes that need them fail with 507."
         if is_full
-        else f"The disks of the objects are nearly full: {space}. When all are full, writes fail with 507.",
+        else f"The object disks are nearly full: {space}. When all are full, writes fail with 507.",
         remedy=_remedy("a disk", size, f"Or {ADD}. "),
     )
 

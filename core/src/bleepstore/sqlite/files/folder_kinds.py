@@ -23,7 +23,7 @@ def _is_target(folder: str | Path) -> bool:
 def refuse_path_of_target(folder: str | Path | None) -> None:
     """Refuse the path of a folder with encrypted backups, which needs ``file://``. Raises CommandFailed."""
     if folder and _is_target(folder):
-        raise CommandFailed(f"{folder}: holds encrypted backups: name it as {file_uri(Path(folder))}")
+        raise CommandFailed(f"{folder}: holds encrypted backups: specify it as {file_uri(Path(folder))}")
 
 
 def check_ordinary_folder(folder: str | Path, expected: str) -> None:

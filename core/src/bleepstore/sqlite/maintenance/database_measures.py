@@ -22,7 +22,7 @@ def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
     """The metrics of the database. ``queued`` commands wait for the writer. Raises OSError."""
     log = path.with_name(f"{path.name}-wal")
     return (
-        Measure(name="queued_commands", value=queued, help="Writes that wait for their commit."),
+        Measure(name="queued_commands", value=queued, help="Writes waiting to be committed."),
         Measure(name="database_bytes", value=path.stat().st_size, help="Size of metadata.db."),
         Measure(
             name="log_bytes",
@@ -48,4 +48,4 @@ def checksum_measures(reader: Reader) -> Sequence[Measure]:
             for done, total in reader.few_rows(UNFINISHED, ()):
                 with suppress(TypeError, ZeroDivisionError):  # the rows are not counted yet
                     progress = min(done / total, ALMOST_DONE)
-    return (Measure(name=PROGRESS, value=progress, help="Part of the rows that have checksums, 0 to 1."),)
+    return (Measure(name=PROGRESS, value=progress, help="Fraction of rows that have checksums, 0 to 1."),)

@@ -31,4 +31,4 @@ async def count_overhead(reader: Reader, scan: Scan, apply: Callable[..., Awaita
                 for command in await scan.missing_overhead(*bucket):
                     await apply(command)
         except (MetadataBusy, MetadataFull, MetadataUnavailable) as error:
-            log.debug("counting the overhead of a bucket failed and is tried again: %s", error)
+            log.debug("cannot count a bucket's overhead, will retry: %s", error)

@@ -66,13 +66,13 @@ def _correct_by_indexes(rows: Import, indexed: dict[int, list[Row]]) -> None:
             change = "UPDATE OR IGNORE buckets SET id = ?1, name = ?2 WHERE id = ?1 OR name = ?2"
             if db.execute(change, (bucket, name)).rowcount:
                 rows.report(
-                    Finding(DAMAGE, "its name or id was damaged, and is taken from the indexes", name)
+                    Finding(DAMAGE, "its name or id was damaged, and was recovered from the indexes", name)
                 )
     for owner, bucket in db.execute("SELECT owner, bucket_id FROM usage").fetchall():
         if any(entry.get("owner") == owner for entry in indexed.get(bucket, ())):
             change = "UPDATE buckets SET owner = ?1 WHERE id = ?2 AND owner != ?1"
             if db.execute(change, (owner, bucket)).rowcount:
-                text = "its owner was damaged, and is taken from an index"
+                text = "its owner was damaged, and was recovered from an index"
                 rows.report(Finding(DAMAGE, text, rows.bucket_name(bucket)))
 
 
@@ -101,7 +101,7 @@ def _add_missing(rows: Import, indexed: dict[int, list[Row]], *, has_index: bool
         if bucket in older and bucket not in indexed:
             rows.report(Finding(OLDER, f"the bucket {DOUBTS[older[bucket]['source']]}", name))
         elif bucket in older:
-            rows.report(Finding(LOST, "the ACL of the bucket is lost, and is private now", name))
+            rows.report(Finding(LOST, "the bucket's ACL is lost, and was reset to private", name))
         else:
             lost = "ACL, region and date" if bucket in indexed else "name, ACL, region and date"
             rows.report(Finding(LOST, f"the {lost} of the bucket are lost", name))
@@ -143,7 +143,7 @@ def _repair_documents(rows: Import, bucket: Row, *, is_remade: bool) -> None:
         _put(rows, bucket, OWNERSHIP, ENFORCED.encode())
         rows.report(Finding(CHANGED, NO_ACLS, name))
     if is_uncertain:
-        rows.report(Finding(LOST, "other settings of the bucket may be missing", name))
+        rows.report(Finding(LOST, "other bucket settings may be missing", name))
 
 
 def _replace_document(rows: Import, bucket: Row, document: str, older: Row | None) -> None:
@@ -153,7 +153,7 @@ def _replace_document(rows: Import, bucket: Row, document: str, older: Row | Non
         _put(rows, bucket, document, older["body"])
         rows.report(Finding(OLDER, f"the setting {document} {DOUBTS[older['source']]}", bucket["name"]))
     elif not document.startswith(POLICY_USERS):
-        text = f"the setting {document} is lost" + ("; the report has an older one" if older else "")
+        text = f"the setting {document} is lost" + ("; the report contains an older one" if older else "")
         body = older["body"].decode(errors="replace") if older else None
         rows.report(Finding(LOST, text, bucket["name"], document=body))
 
@@ -198,8 +198,8 @@ def _make_private(rows: Import, bucket: Row) -> None:
     db.execute(f"DELETE FROM {of_policy}", (bucket["id"],))
     db.execute("UPDATE buckets SET acl = NULL WHERE id = ?", (bucket["id"],))
     _put(rows, bucket, OWNERSHIP, ENFORCED.encode())
-    text = f"the bucket is private now: it has no policy, and {NO_ACLS}" + (
-        "; the report has its policy" if policy else ""
+    text = f"the bucket is now private: it has no policy, and {NO_ACLS}" + (
+        "; the report contains its policy" if policy else ""
     )
     rows.report(
         Finding(CHANGED, text, bucket["name"], document=policy and policy[0].decode(errors="replace"))

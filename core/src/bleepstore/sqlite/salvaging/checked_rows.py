@@ -22,8 +22,8 @@ DEFERRED = 100
 """This many rows of a table whose checksums may be lost are first treated as damaged."""
 CHECKSUM_DAMAGED = "was intact, but its checksum was damaged"
 FROM_BACKUP = "was damaged, and is taken from the backup: it matches its checksum"
-REBUILT = "was damaged, and is recovered: it matches its checksum"
-CORRECTED = "had one flipped bit, and is corrected: it matches its checksum"
+REBUILT = "was damaged, and was recovered: it matches its checksum"
+CORRECTED = "had one flipped bit, and was corrected: it matches its checksum"
 _KEY_ONLY = ("usage", "garbage", "annotation_garbage", "copied_keys")
 """In these tables, the checksummed columns after the key are usually NULL."""
 

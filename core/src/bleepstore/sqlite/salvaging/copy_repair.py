@@ -43,7 +43,7 @@ def hide_copies(rows: Import, remade: Collection[int]) -> None:
             _hide(rows, bucket, f"{origin.source}{HIDDEN}{origin.name}", "its name is taken from its origin")
             _check_state(rows, bucket, is_remade=is_remade)
         elif origin is None and bucket["name"] == _spare_name(bucket) and _has_only_copied_rows(rows, bucket):
-            text = "it was a snapshot or an unchanged fork, and is a snapshot now"
+            text = "it was a snapshot or an unchanged fork, and is now a snapshot"
             _hide(rows, bucket, f"{_spare_name(bucket)}{HIDDEN}salvaged", text)
             _check_state(rows, bucket, is_remade=is_remade)
     if rows.exists(f"({_HIDDEN_BUCKETS})"):
@@ -98,7 +98,7 @@ def _check_state(rows: Import, bucket: Row, *, is_remade: bool) -> None:
         subject = "a bucket" if origin is None else f"the {origin.kind} {origin.name} of {origin.source}"
         rows.report(Finding(CHANGED, f"{subject} was being removed, and its remaining objects are dropped"))
     elif _is_unfinished(rows, bucket) or (is_fork and not is_remade):
-        text = "its copy was not finished, so it is dropped: make it again"
+        text = "its copy was not finished, so it is dropped: create it again"
         rows.report(Finding(CHANGED, text, name.removesuffix(HIDDEN)))
         _rename(rows, bucket, f"{HIDDEN}{bucket['id']}")
     elif is_fork:  # the name is older than the end of the copy, and clients may have written since
@@ -185,7 +185,9 @@ class CopyRepair:
         while rows.exists("buckets WHERE name = ? AND owner != ?", source, snapshot["owner"]):
             source = f"{source[:40]}-{snapshot['id']}"
         if not snapshot["name"].startswith(source + HIDDEN):
-            _hide(rows, snapshot, source + HIDDEN + name, "its bucket has another owner, so it is renamed")
+            _hide(
+                rows, snapshot, source + HIDDEN + name, "its bucket has a different owner, so it is renamed"
+            )
         if rows.exists("buckets WHERE name = ?", source):
             return
         self._db.execute("UPDATE state SET seq = seq + 1")

@@ -70,7 +70,7 @@ def restore_state(rows: Import) -> None:
         rows.report(Finding(LOST, text))
         level = FEATURE_LEVEL
     if rows.state is None:
-        rows.report(Finding(DAMAGE, f"the feature level of the store is lost, and is {level} now"))
+        rows.report(Finding(DAMAGE, f"the feature level of the store is lost, and was set to {level}"))
     level = max(level, min((rows.backup_state or {}).get("feature_level", 0), FEATURE_LEVEL))
     rows.database.execute("UPDATE state SET feature_level = ?", (level,))
 
@@ -160,7 +160,7 @@ def _count_usage(rows: Import, recorded: Counter[int]) -> None:
         usage = (owner, bucket, *counts, *quotas.get(bucket, (None, None)))
         db.execute("INSERT INTO usage VALUES (?, ?, ?, ?, ?, ?, ?, ?)", usage)
         if counts[0] < recorded[bucket]:
-            text = f"the bucket had {recorded[bucket]:,} objects and versions, and has {counts[0]:,} now"
+            text = f"the bucket had {recorded[bucket]:,} objects and versions, and now has {counts[0]:,}"
             rows.report(Finding(LOST, text, name))
     is_counted = rows.exists("state WHERE feature_level >= ?", QUOTA_LEVEL)
     for (bucket,) in db.execute(LIMITED).fetchall() if is_counted else ():

@@ -70,7 +70,7 @@ CONTENTS = {
     "iam": "users, groups, policies and access keys",
     "keys": "data keys",
     "usage": "quotas",
-    "events": "events that waited for their targets",
+    "events": "events that were waiting for their targets",
     "notified_buckets": "former notification rules for waiting events",
     "jobs": "batch jobs",
     "replication_targets": "the state of replication targets",
@@ -161,7 +161,7 @@ class Import:
             if how is not None and table.recovered.total() <= NAMED:
                 self._recovered.append((name, row, f"the row of {{}} {how}"))
         for count, text in (
-            (table.recovered.total() - NAMED, "further rows that are recovered"),
+            (table.recovered.total() - NAMED, "more rows that were recovered"),
             (table.unchecked, "rows that are kept without a check, because their checksums are lost"),
             (sum(1 for _ in table.missing()), "rows that are missing or do not match their checksums"),
         ):
@@ -265,7 +265,7 @@ class Import:
         if self.tables["notes"].gaps and not self.exists("notes WHERE name = ?", DIALECT):
             self.report(Finding(LOST, "if the store had a dialect, it is lost: set server.dialect again"))
         if self.tables["sinks"].gaps and self.exists("events"):
-            self.report(Finding(LOST, "targets may not get the events that waited for them"))
+            self.report(Finding(LOST, "targets may not receive the events that were waiting for them"))
 
     def report_missing(self) -> None:
         """Name the damaged and lost rows that no older row has replaced. Call this before the checks."""

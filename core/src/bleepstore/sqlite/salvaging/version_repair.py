@@ -116,7 +116,7 @@ class OlderVersions:
         if rows.add(table, row | {"acl": None}):
             rows.database.execute("INSERT INTO taken VALUES (?, ?)", identity)
             subject = "the delete marker" if row["marker"] else "the object"
-            acl = "" if row["acl"] is None else "; its ACL is private now"
+            acl = "" if row["acl"] is None else "; its ACL is now private"
             rows.about(row, OLDER, f"{subject} {DOUBTS[row['source']]}{acl}")
 
     def _add_upload(self, row: Row) -> None:
@@ -200,7 +200,7 @@ def hold_versions(rows: Import) -> None:
                 "ON CONFLICT (bucket_id, key, seq) DO UPDATE SET hold = 1",
                 place(row),
             )
-            rows.about(row, CHANGED, "its lock is lost or may be outdated, so it has a legal hold now")
+            rows.about(row, CHANGED, "its lock is lost or may be outdated, so it now has a legal hold")
 
 
 def _reattach_locks(rows: Import, locks: list[Row]) -> None:
@@ -214,7 +214,7 @@ def _reattach_locks(rows: Import, locks: list[Row]) -> None:
     for row in rows.select(versions + written) if locks else ():
         lock = by_seq.pop(row["seq"], None) or by_seq.pop(version_seq(row["version"] or ""), None)
         if lock is not None and rows.add("locks", lock | row):
-            rows.about(row, CHANGED, "its lock did not match its key or number, and is attached again")
+            rows.about(row, CHANGED, "its lock did not match its key or number, and was reattached")
     for lock in by_seq.values():
         rows.about(lock, LOST, "a version with an object lock is missing, or has lost its lock")
 

@@ -20,21 +20,21 @@ class AlertSettings(HashableValue):
     """Section ``alerts``: messages about problems, and a heartbeat."""
 
     url: SecretUrl | None = setting(
-        None, "Address of an ntfy topic or a Slack-style webhook. It receives each problem and its end."
+        None,
+        "URL of an ntfy topic or a Slack-style webhook, notified when a problem begins and when it is "
+        "resolved.",
     )
     delay: Duration = setting(
         Duration(60_000),
-        "How long a warning, or the end of a problem, must last before it is sent. Critical problems are "
-        "sent at once.",
+        "How long a warning or a recovery must last before an alert is sent. Critical problems are sent "
+        "immediately.",
     )
-    name: str = setting("", "Name of this store in the messages. By default the host name of the sender.")
+    name: str = setting("", "Name of this store in alerts. Defaults to the sender's host name.")
     heartbeat_url: SecretUrl | None = setting(
-        None, "Address that is called with GET while the store has no problem."
+        None, "URL that receives periodic GET requests while the store has no problems."
     )
-    heartbeat_interval: Duration = setting(Duration(60_000), "Time between two calls of heartbeat_url.")
-    ca_file: Path | None = setting(
-        None, "PEM file with the authorities that may sign the certificates of both addresses."
-    )
+    heartbeat_interval: Duration = setting(Duration(60_000), "Interval between requests to heartbeat_url.")
+    ca_file: Path | None = setting(None, "PEM file with the CA certificates to trust for both URLs.")
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
 
     def __post_init__(self) -> None:

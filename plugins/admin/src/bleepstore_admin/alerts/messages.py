@@ -104,7 +104,9 @@ def first_message(store: str, changes: Sequence[Change], limits: Limits = FULL_S
 
 
 def test_message(store: str) -> Message:
-    return Message(f"BleepStore {store}: test", "This is a test. Problems and their ends are sent here.")
+    return Message(
+        f"BleepStore {store}: test", "This is a test. Alerts about new and resolved problems are sent here."
+    )
 
 
 def _message(store: str, changes: Sequence[Change], max_bytes: int) -> Message:

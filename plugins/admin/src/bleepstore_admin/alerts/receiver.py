@@ -25,7 +25,7 @@ MAX_BODY = 64
 """Maximum bytes of the body of a reply. With a longer one, the status alone decides."""
 IGNORED = {
     "OK (not found)": "the monitor has no check with this address",
-    "OK (rate limited)": "the monitor has ignored the call, because it gets too many",
+    "OK (rate limited)": "the monitor ignored the request because of its rate limit",
 }
 """Bodies with which Healthchecks.io refuses a call with 200: https://healthchecks.io/docs/http_api/"""
 
@@ -54,7 +54,7 @@ class Receiver:
             async with asyncio.timeout(TIMEOUT):
                 status, body = await self._send(self._request(message))
         except TimeoutError:
-            return Fault(f"no answer in {TIMEOUT:g} s")
+            return Fault(f"no response within {TIMEOUT:g} s")
         except ClientError as error:
             self._tls = None  # the file of authorities may be replaced
             return Fault(error.message.rstrip("."))

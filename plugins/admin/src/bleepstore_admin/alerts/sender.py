@@ -39,8 +39,8 @@ MAX_WAITING = 500
 ALERTS_FAILING = "alerts-failing"
 HEARTBEAT_FAILING = "heartbeat-failing"
 FAILURES = {
-    ALERTS_FAILING: ("url", "Problems are not sent"),
-    HEARTBEAT_FAILING: ("heartbeat_url", "The heartbeat does not arrive"),
+    ALERTS_FAILING: ("url", "Alerts are not being sent"),
+    HEARTBEAT_FAILING: ("heartbeat_url", "The heartbeat is not arriving"),
 }
 """The setting and the consequence, by kind."""
 
@@ -157,10 +157,10 @@ class Sender:
             work.recovered(kind, "")
             return
         if kind not in self._failing:
-            log.warning("alerts.%s fails, and is tried again: %s", name, one_line(fault.reason))
+            log.warning("alerts.%s failed, will retry: %s", name, one_line(fault.reason))
         self._failing.add(kind)
-        text = f"{consequence}, because `alerts.{name}` fails: {one_line(fault.reason)}."
-        remedy = "Repair the receiver or correct the setting, until `bleepstore alerts test` succeeds."
+        text = f"{consequence}, because `alerts.{name}` is failing: {one_line(fault.reason)}."
+        remedy = "Fix the receiver or the setting, then confirm with `bleepstore alerts test`."
         work.failed(Problem(kind=kind, severity="warning", text=text, remedy=remedy), is_of_store=False)
 
 

@@ -22,10 +22,12 @@ class AlertTest:
 async def test_alerts(call: Call) -> Json:
     """TestAlerts: from the node that gets the request."""
     if call.services.is_trial:
-        raise AdminError("InvalidArgument", "This store is a trial (restore --trial), which sends no alerts.")
+        raise AdminError(
+            "InvalidArgument", "This store is a test restore (restore --trial), which sends no alerts."
+        )
     test = call.services.shared.get(AlertTest)
     if test is None:
-        message = "The server sends no alerts. Set alerts.url or alerts.heartbeat_url, and restart it."
+        message = "Alerts are not configured. Set alerts.url or alerts.heartbeat_url, and restart the server."
         raise AdminError("InvalidArgument", message)
     return {
         "receivers": [

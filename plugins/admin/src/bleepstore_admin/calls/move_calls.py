@@ -36,7 +36,9 @@ async def check_move_quota(call: Call) -> Json:
     is_copy = call.content["copy"]
     existing = call.content["existing"]
     if not isinstance(is_copy, bool) or existing not in EXISTING:
-        raise AdminError("InvalidArgument", "copy must be true or false, and existing skip, keep or replace.")
+        raise AdminError(
+            "InvalidArgument", "copy must be true or false, and existing must be skip, keep or replace."
+        )
     source, target = await _other_bucket(call, "source"), await call.bucket()
     growth = MoveGrowth(call.exchange, source, target, is_copy=is_copy, existing=existing)
     is_limited = await growth.read_quotas()
@@ -130,7 +132,7 @@ async def _lists_users(call: Call) -> bool:
 async def _other_bucket(call: Call, member: str) -> BucketRecord:
     name = call.content[member]
     if not _is_name(name):
-        raise AdminError("InvalidArgument", f"{member} must be the name of a bucket.")
+        raise AdminError("InvalidArgument", f"{member} must be a bucket name.")
     bucket = await call.services.metadata.bucket(name)
     if bucket is None:
         raise AdminError("NoSuchBucket")

@@ -44,7 +44,9 @@ async def list_own_folders(call: Call) -> Json:
     only = call.query.get("bucket")
     prefix = call.query.get("prefix")
     if prefix is not None and (only is None or len(prefix.encode()) > MAX_KEY_BYTES):
-        raise AdminError("InvalidArgument", f"prefix needs bucket, and can have {MAX_KEY_BYTES} bytes.")
+        raise AdminError(
+            "InvalidArgument", f"prefix requires bucket, and can be at most {MAX_KEY_BYTES} bytes."
+        )
     await next_turn()  # policies can be long, and other requests must not wait
     named, is_complete = await _named(call, only)
     checked = await _with_patterns(named, only)

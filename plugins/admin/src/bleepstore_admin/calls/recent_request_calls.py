@@ -77,7 +77,7 @@ async def list_requests(call: Call) -> Json:
     details = call.number("details", 0, minimum=0, maximum=1) == 1
     may_trace = await can_trace(call)
     if details and not may_trace:
-        raise AdminError("AccessDenied", f"The details of requests need the action {TRACE}.")
+        raise AdminError("AccessDenied", f"Request details require the action {TRACE}.")
     since = _read(query["after"]) if "after" in query else processes.position()
     end = clock() + 1000 * wait
     requests = list[Json]()
@@ -127,7 +127,7 @@ def _parsed(line: bytes | None) -> Any:
 
 def _read(position: str) -> Mapping[int, int]:
     if not _POSITION.fullmatch(position):
-        raise AdminError("InvalidArgument", "after must be the value of after in the previous reply.")
+        raise AdminError("InvalidArgument", "after must be the value of after in the previous response.")
     pairs = (pair.split("-") for pair in position.split(".") if pair)
     return {int(ring): int(count) for ring, count in pairs}
 

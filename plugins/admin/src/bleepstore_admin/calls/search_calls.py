@@ -39,7 +39,7 @@ async def _search(call: Call, order: SearchOrder) -> Json:
     for name, value in (("text", text), ("words", words)):
         if len(value.encode()) > MAX_KEY_BYTES:
             raise AdminError(
-                "InvalidArgument", f"{name} must have at most {MAX_KEY_BYTES} bytes, as keys do."
+                "InvalidArgument", f"{name} must be at most {MAX_KEY_BYTES} bytes, like an object key."
             )
     if words:
         from bleepstore.metadata.word_search import read_words  # here, because Unicode's tables take memory

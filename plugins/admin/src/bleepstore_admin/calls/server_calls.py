@@ -115,7 +115,7 @@ async def set_log_level(call: Call) -> Json:
     level = call.content["level"]
     if not isinstance(level, str) or level not in LEVELS:
         raise AdminError("InvalidArgument", f"level must be one of {', '.join(LEVELS)}.")
-    log.warning("%s sets the log level to %s", call.caller, level)
+    log.warning("%s set the log level to %s", call.caller, level)
     call.services.shared[Processes].set_log_level(LEVELS[level])
     return {"level": level}
 
@@ -125,7 +125,7 @@ async def confirm_clock(call: Call) -> Json:
     guard: ClockGuard | None = call.services.shared.get(ClockGuard)
     now, was_paused = (call.services.clock(), False) if guard is None else await guard.confirm()
     if was_paused:
-        log.warning("%s has confirmed that the clock is right: expiry continues", call.caller)
+        log.warning("%s confirmed that the clock is correct: expiry has resumed", call.caller)
     return {"time": iso(now), "was_paused": was_paused}
 
 

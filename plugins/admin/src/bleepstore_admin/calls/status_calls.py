@@ -48,7 +48,7 @@ async def acknowledge_losses(call: Call) -> Json:
         ids.update(await problems.other_nodes.acknowledge(name))
     nodes = await call.services.shared[ProblemMonitor].current()
     if ids:
-        log.warning("%s has acknowledged %s", call.caller, ", ".join(sorted(ids)))
+        log.warning("%s acknowledged %s", call.caller, ", ".join(sorted(ids)))
     elif name != "all":
         named = [one for node in nodes for one in node.problems if name in (one.id, one.kind)]
         if not named:

@@ -41,7 +41,7 @@ async def abort_upload(call: Call) -> Json:
     description = await _upload(call, bucket, upload)
     command = AbortUpload(**services.stamp(), bucket=bucket.id, key=upload.key, upload=upload.id)
     await services.objects.abort_upload(bucket, upload, command)
-    log.info("%s has aborted the upload %s of %r in %s", call.caller, upload.id, upload.key, bucket.name)
+    log.info("%s aborted the upload %s of %r in %s", call.caller, upload.id, upload.key, bucket.name)
     return description
 
 

@@ -81,7 +81,7 @@ async def _set_quota(call: Call, of: str, **holder: Any) -> None:
             raise AdminError("InvalidArgument", f"{name} must be null or a whole number up to {LARGEST}.")
     services = call.services
     await services.metadata.apply(SetQuota(**services.stamp(), **holder, **call.content))
-    log.info("%s has set the quota of %s: %s", call.caller, of, call.content)
+    log.info("%s set the quota of %s: %s", call.caller, of, call.content)
 
 
 def configured_accounts(call: Call) -> Iterator[tuple[str, Account]]:

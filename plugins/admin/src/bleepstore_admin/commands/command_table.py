@@ -14,7 +14,7 @@ def _action(name: str, text: str) -> CommandSpec:
 COMMANDS = (
     CommandSpec(
         name="status",
-        help="show whether the store is safe, and how to mend its problems",
+        help="show whether the store is safe, and how to fix its problems",
         module="bleepstore_admin.commands.status_command",
         group="Server",
         examples=("bleepstore status",),
@@ -31,7 +31,7 @@ COMMANDS = (
     ),
     CommandSpec(
         name="alerts",
-        help="test the messages about problems",
+        help="test alert delivery",
         actions=(
             CommandSpec(
                 name="test",
@@ -51,9 +51,9 @@ COMMANDS = (
             _action("quota", "show or set the quota of a bucket or an account"),
             _action("uploads", "show unfinished multipart uploads, or abort one"),
             _action("tasks", "show background tasks and their progress"),
-            _action("requests", "show the last requests, or follow new ones"),
+            _action("requests", "show recent requests, or follow new ones"),
             _action("log-level", "show or set the log level"),
-            _action("confirm-clock", "let expiry continue after a jump of the clock or a long stop"),
+            _action("confirm-clock", "resume expiry after a clock jump or a long downtime"),
             _action("configuration", "show the current settings and the source of each"),
             _action("explain", "show which rule allows or denies a request"),
         ),
@@ -62,10 +62,10 @@ COMMANDS = (
             "bleepstore admin server",
             "bleepstore admin usage",
             "bleepstore admin quota photos --size 50GiB",
-            "bleepstore admin requests --errors  # the last failed requests, with their reasons",
+            "bleepstore admin requests --errors  # recent failed requests, with their reasons",
             "bleepstore admin uploads photos",
             "bleepstore admin tasks",
-            "bleepstore admin log-level debug  # until the next start",
+            "bleepstore admin log-level debug  # until the next restart",
             "bleepstore admin confirm-clock",
             "bleepstore admin configuration --changed",
             "bleepstore admin explain kim GetObject s3://photos/2026/cat.jpg",
@@ -73,7 +73,7 @@ COMMANDS = (
     ),
     CommandSpec(
         name="find",
-        help="find objects by a part of their keys, or the newest or biggest ones",
+        help="find objects by part of their keys, or list the newest or largest",
         module="bleepstore_admin.commands.find_command",
         group="Objects",
         examples=(

@@ -17,5 +17,5 @@ def run(options: Namespace) -> int:
 
 
 def _lines(reply: Json) -> tuple[str]:
-    result = "Expiry continues" if reply["was_paused"] else "Expiry was not paused by the clock"
+    result = "Expiry has resumed" if reply["was_paused"] else "Expiry was not paused by the clock"
     return (f"The server's clock shows {format_time(reply['time'])}. {result}.",)

@@ -18,13 +18,13 @@ from bleepstore.user_input.bucket_addresses import SCHEME
 def configure(parser: ArgumentParser) -> None:
     help_ = "a user, an access key, a temporary access key with its token in $AWS_SESSION_TOKEN, or anonymous"
     parser.add_argument("who", metavar="WHO", help=help_)
-    parser.add_argument("action", metavar="ACTION", help="action as in policies: s3:GetObject, or GetObject")
+    parser.add_argument("action", metavar="ACTION", help="policy action: s3:GetObject, or GetObject")
     help_ = "or an ARN or '*' for actions such as iam:CreateUser, which only the user's policies allow"
     parser.add_argument("resource", type=_arn, metavar="s3://BUCKET[/KEY]", help=help_)
     parser.add_argument("--source-ip", metavar="ADDRESS", help="assume that the client has this address")
-    help_ = "WHO is an access key, even if a user has the same name"
+    help_ = "treat WHO as an access key, even if a user has the same name"
     parser.add_argument("--as-key", action="store_true", help=help_)
-    help_ = "read the session token from this file, or with - from standard input"
+    help_ = "read the session token from this file (- for standard input)"
     parser.add_argument("--token-file", metavar="FILE", help=help_)
     add_json_option(parser)
     add_server_options(parser)
@@ -85,7 +85,7 @@ def _key(options: Namespace) -> dict[str, str]:
         ):  # the output of `bleepstore user session`
             token = exported[1]
     if not token.isascii():
-        raise CommandFailed("the session token has characters that no token has")
+        raise CommandFailed("the session token contains invalid characters")
     return {"AccessKeyId": options.who, "SessionToken": token.strip()}
 
 

@@ -31,14 +31,14 @@ PAGE = 1000
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
-    text = "a part of the object's key, in upper or lower case (default: find all objects)"
+    text = "part of the object key, case-insensitive (default: find all objects)"
     parser.add_argument("text", nargs="?", default="", metavar="TEXT", help=text)
-    text = "words that the key must have, in any order; accents are ignored, and * is a wildcard: '*.pdf'"
+    text = "words that the key must contain, in any order; accents are ignored, and * is a wildcard: '*.pdf'"
     parser.add_argument("--words", metavar="WORDS", help=text)
     parser.add_argument("--prefix", default="", help="only objects whose keys start with PREFIX")
     order = parser.add_mutually_exclusive_group()
     for name in MEASURES:
-        text = f"show the {name} objects first (default: in the order of their keys)"
+        text = f"show the {name} objects first (default: sorted by key)"
         order.add_argument(f"--{name}", dest="by", action="store_const", const=name, help=text)
     text = f"maximum number of objects (default: {SORTED} with --newest or --biggest, otherwise all)"
     parser.add_argument("--limit", type=int, metavar="N", help=text)

@@ -32,7 +32,9 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--overwrite", action="store_true", help="replace existing objects")
     parser.add_argument("--dry-run", action="store_true", help="show the renames, but change nothing")
     parser.add_argument(
-        "--yes", action="store_true", help="do not ask if lifecycle rules would delete the moved files"
+        "--yes",
+        action="store_true",
+        help="skip confirmation when lifecycle rules would delete the moved files",
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
     add_server_options(parser)
@@ -55,7 +57,7 @@ def run(options: Namespace) -> int:
                 print_error(f"nothing was renamed: {renamer.refusal}")
                 return FOUND
             if not renamer.refusal and not _accepts(runner.run(renamer.check_expirations()), options):
-                print_error("cancelled; nothing was renamed")
+                print_error("canceled; nothing was renamed")
                 return FOUND
             _print(_outcomes(runner, renamer), options)
             left_behind = runner.run(renamer.remove_empty_folders())
@@ -100,8 +102,9 @@ def _names(options: Namespace) -> tuple[str, str, str]:
     (other, new) = options.destination
     if bucket != other:
         raise CommandFailed(
-            "objects can only be renamed within a bucket: use `aws s3 mv` for two buckets. It copies, so "
-            "the files of a served folder lose their date, mode and owner: move those on the server's machine"
+            "objects can only be renamed within a bucket: use `aws s3 mv` between buckets. That command "
+            "copies, so the files of a served folder lose their date, mode and owner: move those on the "
+            "server's machine"
         )
     old_is_prefix = old[-1:] in ("", "/")
     new_is_prefix = new[-1:] in ("", "/")
@@ -112,7 +115,7 @@ def _names(options: Namespace) -> tuple[str, str, str]:
     if old == new:
         raise CommandFailed("the source and the destination are the same")
     if options.overwrite and old_is_prefix and new.startswith(old):
-        raise CommandFailed("--overwrite would replace objects of the source, which contains the destination")
+        raise CommandFailed("--overwrite would replace objects in the source, which contains the destination")
     return bucket, old, new
 
 

@@ -17,7 +17,7 @@ OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
 def verdict_without_problems(status: Json) -> Shown:
     """The summary line for a store without problems. Only a protected store is called safe."""
     if status.get("protected"):
-        return styled(("The store is safe: no problem is known.", "bold green"))
+        return styled(("The store is safe: no known problems.", "bold green"))
     protection = status.get("protection")
     lack = protection["lack"] if protection else "its server is too old to report what protects it"
     return styled((f"The store has no problems, but {lack}.", "bold yellow"))
@@ -46,7 +46,7 @@ def _checksums(node: Json, problems: list[Json]) -> str:
     kinds = {problem["kind"] for problem in problems if problem["node"] == node["name"]}
     text = f"{node['checksum_progress']:.0%}" + (f" on {node['name']}" if node["name"] else "")
     if obstacles := sorted(kinds & OBSTACLES):
-        return f"{text}; the others may have to wait until you mend {' and '.join(obstacles)}"
+        return f"{text}; the others may have to wait until you fix {' and '.join(obstacles)}"
     return f"{text}; the server is adding the others"
 
 
@@ -62,8 +62,8 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
     """The backups that the server makes. The list of problems has failures and findings in full."""
     every = format_duration(target["every_seconds"])
     pause = format_duration(target["pause_seconds"])
-    longer = "" if every == pause else f", not {every}: a copy of the database takes long"
-    at = f" at {target['at']} (the server's time)" if target.get("at") else ""
+    longer = "" if every == pause else f", not {every}: copying the database is slow"
+    at = f" at {target['at']} (server time)" if target.get("at") else ""
     yield "backup target", f"{target['url']}, every {pause}{at}{longer}"
     if (newest := target["newest"]) is None:
         yield "  newest backup", "none yet"
@@ -88,7 +88,7 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
 def _copies(status: Json) -> str:
     copies = status["protection"]["copies"]
     if copies is None:
-        return "1, the files in the folder" if "folder" in status else "the storage service has the objects"
+        return "1, the files in the folder" if "folder" in status else "the storage service holds the objects"
     if copies == 1:
         return "1"
     lacking = ("too-few-copies", "files-without-copy", "node-silent", "disk-missing")
@@ -103,7 +103,7 @@ def _backup(backup: Json | None) -> str:
         return ago(None)
     node = f" of {backup['node']}" if backup["node"] else ""
     place = (
-        f"in {backup['place']}{node}, {DISKS[backup['same_disk']]}" if backup["place"] else "place unknown"
+        f"in {backup['place']}{node}, {DISKS[backup['same_disk']]}" if backup["place"] else "location unknown"
     )
     notes = ["metadata only"] * backup["metadata_only"] + ["ended on purpose"] * backup["ended"]
     return ", ".join((ago(backup["began"]), place, *notes))

@@ -20,7 +20,7 @@ NONE = "none"
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", nargs="?", type=whole_bucket, metavar="BUCKET", help="the bucket")
     parser.add_argument(
-        "--account", metavar="ACCESS_KEY", help="quota of all buckets of this account together"
+        "--account", metavar="ACCESS_KEY", help="combined quota for all of this account's buckets"
     )
     parser.add_argument("--size", metavar="SIZE", help=f"maximum size, such as 50GiB, or {NONE}")
     parser.add_argument("--objects", metavar="N", help=f"maximum number of objects, or {NONE}")
@@ -29,7 +29,7 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     if (options.bucket is None) == (options.account is None):
-        raise CommandFailed("give either a bucket or --account")
+        raise CommandFailed("specify either a bucket or --account")
     changes = {
         name: _value(option, given, kind)
         for name, option, given, kind in (

@@ -35,10 +35,10 @@ REMEMBERED = 50_000
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
 WITHOUT_DETAILS = {
     "AccessDenied": (
-        "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also has it): "
-        "ask an administrator to allow it"
+        "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also defines it): ask "
+        "an administrator to allow it"
     ),
-    "InvalidArgument": "--verbose needs a server that is newer than 0.5: upgrade the server",
+    "InvalidArgument": "--verbose needs a server newer than 0.5: upgrade the server",
 }
 """The command's error for each code with which a server refuses only the details of requests."""
 NO_DETAILS = "not recorded: no trace was running, or there were too many requests"
@@ -57,7 +57,7 @@ def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
     parser.add_argument("--verbose", "-v", action="store_true", help=help_)
     parser.add_argument("--errors", action="store_true", help="only failed requests")
     parser.add_argument("--bucket", type=whole_bucket, metavar="NAME", help="only requests to this bucket")
-    help_ = "only requests of this user or account; '-' for requests without a valid signature"
+    help_ = "only requests from this user or account; '-' for requests without a valid signature"
     parser.add_argument("--user", metavar="NAME", help=help_)
     add_options(parser)
     parser.set_defaults(reconnects=follows)
@@ -69,9 +69,9 @@ def run(options: Namespace) -> int:
         last = page["requests"]
         _print(last[max(len(last) - options.last, 0) :], options)
         if node := page.get("node"):
-            print_error(f"these are only the requests to node {node}: use --endpoint for each other node")
+            print_error(f"showing only the requests to node {node}: use --endpoint for each other node")
         if options.follow:
-            print_error(f"waiting for requests to {server.endpoint}; Ctrl-C stops")
+            print_error(f"waiting for requests to {server.endpoint}; press Ctrl-C to stop")
             _follow(server, options, page)
         elif not last:
             print_error("no requests match; use --follow to wait for new ones")
@@ -93,13 +93,13 @@ def _follow(server: BlockingClient, options: Namespace, page: Json) -> None:
             if not (options.reconnects and isinstance(cause, ClientError) and cause.status >= 500):
                 raise
             if is_connected:
-                print_error(f"lost the connection to {server.endpoint}; waiting until it answers")
+                print_error(f"lost the connection to {server.endpoint}; waiting to reconnect")
             is_connected = False
             sleep(backoff.next_delay())
             continue
         requests = page["requests"]
         if not is_connected:
-            print_error(f"connected to {server.endpoint} again")
+            print_error(f"reconnected to {server.endpoint}")
             known = set(seen)  # only the network may have failed
             requests = [request for request in requests if request["id"] not in known]
         elif page["missed"]:

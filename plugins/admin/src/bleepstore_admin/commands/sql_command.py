@@ -42,23 +42,26 @@ NOT_INSTALLED = (
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("object", type=address, metavar="s3://BUCKET/KEY")
-    text = f"a query in the SQL of S3 Select (default: show the first {FIRST_ROWS} rows)"
+    text = f"an S3 Select SQL query (default: show the first {FIRST_ROWS} rows)"
     parser.add_argument("query", nargs="?", metavar="QUERY", help=text)
-    text = "json is one document, jsonl a value in each line (default: by extension or content type)"
+    text = (
+        "json is one document, jsonl is one value per line (default: detected from the extension or content "
+        "type)"
+    )
     parser.add_argument("--format", choices=("csv", "json", "jsonl", "parquet"), help=text)
-    text = "compression of CSV and JSON (default: by the first bytes)"
+    text = "compression of CSV and JSON (default: detected from the first bytes)"
     parser.add_argument("--compression", choices=("none", "gzip", "bzip2"), help=text)
-    text = "the first line of CSV is a row, and the columns are _1, _2 ..."
+    text = "treat the first CSV line as data, and name the columns _1, _2 ..."
     parser.add_argument("--no-header", action="store_true", help=text)
-    text = "character between the values of CSV, or 'tab' (default: by the first rows)"
+    text = "CSV field delimiter, or 'tab' (default: detected from the first rows)"
     parser.add_argument("--delimiter", metavar="CHARACTER", help=text)
-    text = "character set of CSV, such as windows-1250 (default: by the first bytes)"
+    text = "CSV character encoding, such as windows-1250 (default: detected from the first bytes)"
     parser.add_argument("--encoding", metavar="NAME", help=text)
-    text = "number of lines above the header of CSV (default: a title and a line sep=; are skipped)"
+    text = "number of lines to skip before the CSV header (default: skip a title and a sep=; line)"
     parser.add_argument("--skip-lines", type=int, metavar="NUMBER", help=text)
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--csv", action="store_true", help="print CSV, without a header line")
-    output.add_argument("--json", action="store_true", help="print a JSON object in each line")
+    output.add_argument("--json", action="store_true", help="print one JSON object per line")
     add_server_options(parser)
     keep_abbreviations(parser, "--endpoint", "--e", "--en")
 
@@ -68,7 +71,7 @@ def run(options: Namespace) -> int:
     if options.delimiter in ("tab", r"\t"):
         options.delimiter = "\t"
     if options.delimiter is not None and (len(options.delimiter) != 1 or options.delimiter in '"\r\n'):
-        raise CommandFailed("--delimiter must be 'tab', or one character other than a quote or line end")
+        raise CommandFailed("--delimiter must be 'tab', or one character other than a quote or line break")
     if options.encoding is not None and not is_text_encoding(options.encoding):
         raise CommandFailed(f"the encoding {options.encoding} is unknown: use a name such as windows-1250")
     if (options.skip_lines or 0) < 0:
@@ -95,7 +98,7 @@ async def _query(options: Namespace, bucket: str, key: str) -> None:
                 await (_print_records if options.csv or options.json else _print_tables)(result)
         except ClientError as error:
             if error.code == "InvalidTextEncoding" and source.type == "csv":
-                raise CommandFailed(f"{error} If it is text, name its encoding with --encoding.") from None
+                raise CommandFailed(f"{error} If it is text, specify its encoding with --encoding.") from None
             raise
 
 
@@ -115,7 +118,7 @@ async def _format(client: Client, options: Namespace, bucket: str, key: str) -> 
         skip_lines=options.skip_lines,
     )
     if source is None:
-        raise CommandFailed(f"the format of {key} is unknown: name it with --format")
+        raise CommandFailed(f"the format of {key} is unknown: specify it with --format")
     if source.type != "csv" and (options.encoding or options.skip_lines):
         raise CommandFailed(f"--encoding and --skip-lines are for CSV, but {key} is read as {source.type}")
     return source

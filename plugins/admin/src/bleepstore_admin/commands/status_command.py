@@ -33,18 +33,20 @@ OUTAGES = ("ServiceUnavailable", "SlowDown", "InternalError")
 """Error codes that are the fault of the server, and not of the command."""
 SHOWN = 3
 """Problems of one kind that are shown without ``--all``."""
-TRIAL = "This store is a trial: it sends nothing out, expires nothing, and only reads a folder or a cloud."
+TRIAL = (
+    "This store is a test restore: it sends nothing out, expires nothing, and only reads a folder or a cloud."
+)
 COLOURS = {"critical": "bold red", "warning": "bold yellow"}
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. "
-        "Exit code 1: there is a problem, or the server does not answer."
+        "Show whether the store of a running server is safe, on all its nodes, and how to fix each problem. "
+        "Exits with code 1 if there is a problem or the server does not answer."
     )
-    text = "data directory of a server on this machine (default: the server of the configuration)"
+    text = "data directory of a server on this machine (default: the configured server)"
     parser.add_argument("directory", nargs="?", metavar="DIR", help=text)
-    text = "first remove a past loss from the list: its id, its kind, or all"
+    text = "remove a past loss from the list first; specify its id, its kind, or all"
     parser.add_argument("--acknowledge", metavar="NAME", help=text)
     parser.add_argument("--all", action="store_true", help=f"show more than {SHOWN} problems of one kind")
     add_options(parser)
@@ -94,8 +96,8 @@ def _silent(text: str) -> Json:
         kind="server-silent",
         severity="critical",
         text=text,
-        remedy="Start the server, or read in its log why it has stopped. A new node of a cluster logs the "
-        "peers that it waits for. If the cluster runs, ask another node.",
+        remedy="Start the server, or check its log to see why it stopped. A new cluster node logs the peers "
+        "that it is waiting for. If the cluster is running, query another node.",
         since=time.time_ns() // 1_000_000,
     )
     return status_document([NodeStatus(answers=False, problems=[silent])])
@@ -138,7 +140,7 @@ def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
     weights = [f"{one['suggested_weight']} on {one['name']}" for one in nodes if one.get("suggested_weight")]
     if weights:
         yield ""
-        yield f"The disks differ. To store more, set `cluster.weight` to {', '.join(weights)}."
+        yield f"The disks differ in size. To store more, set `cluster.weight` to {', '.join(weights)}."
 
 
 def _third_copy(status: Json) -> Iterator[Shown]:
@@ -174,7 +176,7 @@ def _not_served(status: Json, complete: Callable[[str], str], *, shows_all: bool
         yield f"Not served: {counted(count, 'name')} in the folder."
         yield from (f"  {case}" for case in shown)
         if count > len(shown):
-            yield complete("  `bleepstore rescan` lists all.")
+            yield complete("  `bleepstore rescan` lists them all.")
         if command := status["not_served"].get("command"):
             yield f"  {status['not_served']['remedy']}"
             yield f"  {command}"

@@ -30,7 +30,7 @@ def aim_at_store(options: Namespace) -> Path | None:
     """
     is_named = options.directory is not None
     if is_named and options.directory.startswith(("http://", "https://")):
-        raise CommandFailed(f"{options.directory}: is not a data directory: give a URL with --endpoint")
+        raise CommandFailed(f"{options.directory}: is not a data directory: specify a URL with --endpoint")
     if not is_named and (options.endpoint or os.environ.get("AWS_ENDPOINT_URL")):
         return None
     settings = _settings(options)
@@ -43,15 +43,17 @@ def aim_at_store(options: Namespace) -> Path | None:
             raise CommandFailed(f"{database}: {NO_STORE}")
         return None
     if is_named and is_backup(database.parent):
-        raise CommandFailed(f"{options.directory}: is a backup, which has no server: name the data directory")
+        raise CommandFailed(
+            f"{options.directory}: is a backup, which has no server: specify the data directory"
+        )
     if not options.endpoint and not _is_served(database):
         return database.parent.absolute() if is_named else None
     address, file = read_address(database.parent)
     if is_named and file and find_file(options.config, os.environ, Path(os.devnull)) is None:
         if not is_present(Path(file)):
             raise CommandFailed(
-                f"{file}: the server of {options.directory} was started with this configuration, which is "
-                "not there now: name a file that has its keys with --config"
+                f"{file}: the server of {options.directory} was started with this configuration, which no "
+                "longer exists: use --config to specify a file with its credentials"
             )
         options.config = Path(file)
     if options.endpoint:
@@ -73,8 +75,8 @@ def check_scheme(server: BlockingClient, error: CommandFailed) -> None:
         if not isinstance(failure.__cause__, SSLCertVerificationError):
             return
     raise CommandFailed(
-        f"{server.endpoint}: a server runs there, but it uses HTTPS: give its data directory, or its "
-        f"configuration with --config, or --endpoint {secure}"
+        f"{server.endpoint}: a server is running there, but it uses HTTPS: specify its data directory, or "
+        f"its configuration with --config, or --endpoint {secure}"
     )
 
 

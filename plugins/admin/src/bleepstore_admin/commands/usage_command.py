@@ -43,7 +43,7 @@ def _show(reply: Json) -> Iterator[Shown]:
         ]
         yield ""
         yield table(("SNAPSHOTS OF", "OWNER", "NUMBER", "OBJECTS", "SIZE"), rows, right=(2, 3, 4))
-        yield "Each snapshot counts in full for its account, although it shares its data."
+        yield "Each snapshot counts in full toward its account's usage, although it shares its data."
 
 
 def _snapshot_cells(bucket: Json) -> tuple[str, ...]:

@@ -50,7 +50,7 @@ async def with_plugin_families(
     for (plugin, _), task in zip(sources, tasks, strict=True):
         try:
             if task in late:
-                raise _Invalid(f"its source does not end in {TIMEOUT:g} s")
+                raise _Invalid(f"its source did not finish within {TIMEOUT:g} s")
             families = task.result()
             if plugin in registry.third_parties:
                 known = metrics_of(registry.third_parties[plugin])
@@ -65,7 +65,7 @@ async def with_plugin_families(
         except (Exception, asyncio.CancelledError) as error:
             log.debug("metrics of plugin %s are omitted", plugin, exc_info=True)
             # Only the type, because the message of a plugin's error can contain a secret.
-            reason = str(error) if isinstance(error, _Invalid) else f"it raises {type(error).__name__}"
+            reason = str(error) if isinstance(error, _Invalid) else f"it raised {type(error).__name__}"
             failures.setdefault(plugin, reason)
     area = SharedMemory.of(services).area(FAILING_SOURCES)
     with area.locked():
@@ -101,11 +101,11 @@ async def _read(source: MetricSource, services: Services) -> Sequence[MetricFami
 def _checked(family: object) -> MetricFamily:
     """A copy that can be formatted. Prometheus would reject the whole page for one invalid line."""
     if not isinstance(family, MetricFamily):
-        raise _Invalid(f"it returns a {type(family).__name__}, which is not a MetricFamily")
+        raise _Invalid(f"it returned a {type(family).__name__}, which is not a MetricFamily")
     name = family.name
     labels = family.labels
     if not (_is_text(name) and _NAME.fullmatch(name.removesuffix("_total"))):
-        raise _Invalid(f"{name!r:.100} is not a valid name of a metric")
+        raise _Invalid(f"{name!r:.100} is not a valid metric name")
     if family.kind not in ("counter", "gauge") or not _is_text(family.help):
         raise _Invalid(f"the kind or the help of {name} is not valid")
     if not (_are_texts(labels, len(set(labels))) and all(map(_LABEL.fullmatch, labels))):

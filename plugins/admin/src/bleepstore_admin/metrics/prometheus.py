@@ -54,7 +54,7 @@ BUCKET_GAUGES = {
 SNAPSHOT_GAUGES = {
     "snapshots": "Snapshots of a bucket.",
     "snapshot_objects": "Objects in all snapshots of a bucket.",
-    "snapshot_bytes": "Bytes of the objects in all snapshots of a bucket, also if they share their data.",
+    "snapshot_bytes": "Bytes of the objects in all snapshots of a bucket, even if they share their data.",
 }
 HISTOGRAM = "bleepstore_request_duration_seconds"
 _Samples: TypeAlias = "Sequence[tuple[Sequence[str], float]]"
@@ -142,7 +142,7 @@ def _page(families: Sequence[MetricFamily], totals: Totals, accept: str) -> tupl
         metrics.append(metric := kind(family.name, family.help, labels=family.labels))
         for values, number in family.samples:
             metric.add_metric(values, number)
-    text = "Seconds from the headers of a request to the end of its response."
+    text = "Seconds from receiving the request headers to the end of the response."
     metrics.append(seconds := HistogramMetricFamily(HISTOGRAM, text, labels=["operation", "status"]))
     for (operation, hundreds), numbers in sorted(totals.items()):
         buckets = zip([*map(str, BOUNDS), "+Inf"], accumulate(numbers[DURATIONS:]), strict=True)
@@ -165,7 +165,7 @@ def _problems(nodes: Sequence[NodeStatus]) -> MetricFamily:
     )
     # Without a sample, a store without problems would look like a server without this gauge.
     samples = sorted(counts.items()) or [(("", "", ""), 0)]
-    text = "Problems that `bleepstore status` shows, of all nodes."
+    text = "Problems shown by `bleepstore status`, across all nodes."
     return _gauge("problems", text, ["kind", "severity", "node"], samples)
 
 
@@ -192,7 +192,7 @@ def _requests(totals: Totals) -> Iterator[MetricFamily]:
     rows = [([operation, f"{hundreds}xx"], row) for (operation, hundreds), row in sorted(totals.items())]
     labels = ["operation", "status"]
     answered = [(key, sum(row[DURATIONS:])) for key, row in rows]
-    yield _counter("requests", "Answered S3 requests.", labels, answered)
+    yield _counter("requests", "Completed S3 requests.", labels, answered)
     for name, text, field in (
         ("received_bytes", "Bytes received in request bodies.", RECEIVED),
         ("sent_bytes", "Bytes sent in response bodies.", SENT),
@@ -208,7 +208,7 @@ def _filtered_requests(filtered: filter_counts.Counts) -> Iterator[MetricFamily]
         for hundreds, count in enumerate(row[filter_counts.STATUSES :])
         if count or hundreds == 2
     ]
-    text = "Answered requests that match a metrics configuration of their bucket."
+    text = "Completed requests that match a metrics configuration of their bucket."
     yield _counter("filter_requests", text, ["bucket", "filter", "status"], answered)
     for name, text, field in (
         ("filter_received_bytes", "Bytes received in the bodies of these requests.", filter_counts.RECEIVED),
@@ -226,23 +226,21 @@ def disk_families(disks: Sequence[DiskStatus]) -> Iterator[MetricFamily]:
     A value that is unknown has no sample: a size of 0 would look like a full disk.
     """
     measured = [disk for disk in disks if disk.size]
-    yield _disk_gauge(
-        "size_bytes", "Size of the file system of a disk.", [(disk, disk.size) for disk in measured]
-    )
+    yield _disk_gauge("size_bytes", "Size of a disk's file system.", [(disk, disk.size) for disk in measured])
     yield _disk_gauge("free_bytes", "Free bytes on a disk.", [(disk, disk.free) for disk in measured])
     yield _disk_gauge(
         "present",
-        "1 if a disk can be read, 0 if it is missing. Drained disks are left out.",
+        "1 if a disk can be read, 0 if it is missing. Drained disks are omitted.",
         [(disk, int(not disk.fault)) for disk in disks if disk.state != "drained"],
     )
     yield _disk_gauge(
         "drain_progress_ratio",
-        "Completed part of the drain of a disk, from 0 to 1.",
+        "Progress of draining a disk, from 0 to 1.",
         [(disk, disk.progress) for disk in disks if disk.state == "draining" and disk.progress is not None],
     )
     yield MetricFamily(
         name="bleepstore_disk_state",
-        help="1 for the state of a disk, 0 for the other states.",
+        help="1 for a disk's current state, 0 for the other states.",
         labels=("path", "state"),
         samples=[
             ((printable(disk.path), state), int(disk.state == state))

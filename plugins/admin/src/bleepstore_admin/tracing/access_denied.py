@@ -17,36 +17,36 @@ _MISSING = {"": "", "the object does not exist, and ": "object", "the source doe
 """The object that does not exist, by the words before the rule in ``Exchange.refusal``."""
 _FORM = "Invalid according to Policy: "
 _RETENTION = "object lock: the version has a retention period in mode "
-_GOVERNANCE = "A retention in the mode GOVERNANCE protects the version."
+_GOVERNANCE = "A GOVERNANCE retention period protects the version."
 _LOCKED = "Object lock protects the version. Remove its legal hold, or wait until its retention ends."
 _BY_REASON = {
-    "Request is not yet valid": "The date of the signature is in the future. Correct the signer's clock.",
+    "Request is not yet valid": "The signature date is in the future. Correct the signer's clock.",
     "AWS authentication requires a valid Date": "The request has no valid date. Send x-amz-date or Date.",
-    f"{_FORM}Policy expired": "The policy of the form has expired. Sign a new form.",
+    f"{_FORM}Policy expired": "The form's policy has expired. Sign a new form.",
     f"{_FORM}Policy Condition failed": (
-        "A field of the form is missing, or does not meet a condition of the form's policy. Send the fields "
-        "as they were signed."
+        "A form field is missing, or does not meet a condition of the form's policy. Send the fields as they "
+        "were signed."
     ),
     f"{_FORM}Extra input fields": (
-        "The form has fields that its policy does not name. Remove them, or sign a policy with a condition "
+        "The form has fields that its policy does not list. Remove them, or sign a policy with a condition "
         "for each."
     ),
     "a request without a signature cannot start": (
         "An anonymous client cannot start a multipart upload, even with s3:PutObject. Sign the request, or "
-        "upload the object in one piece."
+        "upload the object in a single request."
     ),
     "Only the root account (auth.access_key) and its users can call IAM": (
-        "No other account has the actions of IAM. Sign with a key of the root account or of its users."
+        "No other account can call IAM. Sign with the root credentials or a user's access key."
     ),
     "object lock: the version has a legal hold": (
         "A legal hold protects the version. Remove it with PutObjectLegalHold."
     ),
     f"{_RETENTION}COMPLIANCE": (
-        "A retention in the mode COMPLIANCE protects the version. No right bypasses it: wait until it ends."
+        "A COMPLIANCE retention period protects the version. No permission bypasses it: wait until it ends."
     ),
     f"{_RETENTION}GOVERNANCE": (
         f"{_GOVERNANCE} Wait until it ends, or send x-amz-bypass-governance-retention: true, which needs the "
-        "right s3:BypassGovernanceRetention."
+        "permission s3:BypassGovernanceRetention."
     ),
     "object lock: ": _LOCKED,
     "Access Denied because object protected by object lock": _LOCKED,

@@ -54,7 +54,7 @@ def missing_permission(x: Exchange, refused: RefusedAccess, missing: str = "", s
     source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
     remedies = list(dict.fromkeys((change or remedy, source_remedy)))
     if x.services.objects.is_read_only and x.operation.permission.action in CHANGING_ACTIONS:
-        remedies = ["The store is read-only, so the request would fail with any right."]
+        remedies = ["The store is read-only, so the request would fail regardless of permissions."]
     check = "" if with_values else _check(probes, actions[0])
     return Cause(
         joined(start, first, source, absent, with_values, nearest, *remedies, check),
@@ -101,12 +101,12 @@ def _for_missing_key(
         return (
             Probes(x, refused),
             refused,
-            "The object does not exist, which only a caller with s3:ListBucket is told.",
+            "The object does not exist, which is revealed only to callers with s3:ListBucket.",
         )
     return (
         probes,
         refused,
-        f"The {missing} does not exist. Without s3:ListBucket, the reply is 403 and not 404.",
+        f"The {missing} does not exist. Without s3:ListBucket, the response is 403 instead of 404.",
     )
 
 
@@ -207,7 +207,7 @@ def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *
     wanted = narrowest_permission(probes, actions)
     if _DENY.fullmatch(rule):
         change = "the request or " if has_condition else ""
-        return f"No allow overrides a deny: change {change}the rule that denies it."
+        return f"An allow cannot override a deny: change {change}the rule that denies it."
     if holders and (_says_nothing(rule) or " does not allow " in rule) and probes.grant_helps():
         allow = "Meet the condition, or allow" if has_condition and len(holders) == 1 else "Allow"
         return f"{allow} {wanted} in {plain(', and in '.join(holders), 240)}."
@@ -217,7 +217,7 @@ def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *
         grant = f": allow {wanted} for the principal `*` in the bucket policy" if _says_nothing(rule) else ""
         return f"A website ignores signatures, and shows only public objects{grant}."
     if account is None:
-        return "The request has no signature: sign it, or use a presigned link."
+        return "The request has no signature: sign it, or use a presigned URL."
     if bucket is None or account.acts_as(bucket.owner) or _OBSTACLE.search(rule) or not _says_nothing(rule):
         return ""
     is_grantable = (

@@ -74,7 +74,7 @@ def nearest_permissions(probes: Probes) -> tuple[list[str], str]:
         access.permission.action in LISTINGS or access.key is not None
     )
     if has_places and (place := _nearest_place(probes, access, _name(access))):
-        phrases.append(f"may {_permission_phrase(access, place)}, and asked for {_request(access, place)}")
+        phrases.append(f"may {_permission_phrase(access, place)}, but requested {_request(access, place)}")
         change = _small_change(probes, place)
     return [*phrases, here] if here else phrases or _any_permission(probes), change
 

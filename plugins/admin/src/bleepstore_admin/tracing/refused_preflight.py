@@ -44,13 +44,13 @@ def refused_preflight(x: Exchange) -> str:
         )
     if len(names) > limit:
         return (
-            f"The preflight names {len(names)} headers, and at most {limit} are allowed. Send fewer headers."
+            f"The preflight lists {len(names)} headers, but at most {limit} are allowed. Send fewer headers."
         )
     with_star = [text for text in (origin, *names) if "*" in text]
     if with_star:
         # CORS rules have no escape, so the usual advice would allow other origins or headers.
         return (
-            f"No CORS rule allows the preflight, which names {listed(with_star)}. In a rule, `*` is a "
+            f"No CORS rule allows the preflight, which lists {listed(with_star)}. In a rule, `*` is a "
             "wildcard, so do not copy it there. Send the real origin and header names."
         )
     return _by_rules(rules, origin, method, names) if rules else _without_rules(x, origin, method, names)
@@ -62,7 +62,7 @@ def _without_rules(x: Exchange, origin: str, method: str, names: Sequence[str]) 
     refusal = f"so the origin {quoted(origin)} may not send {method}"
     setting = f"The setting server.cors_origins allows only {listed(defaults)}." if defaults else ""
     if name is None:
-        cause = f"The request names no bucket that could have CORS rules, {refusal}."
+        cause = f"The request does not address a bucket that could have CORS rules, {refusal}."
         return joined(cause, setting, "Add the origin to server.cors_origins.")
     if without_waiting(_is_missing(x, name)):
         cause = f"The bucket {quoted(name)} does not exist and has no CORS rules, {refusal}."
@@ -98,18 +98,18 @@ def _by_rules(rules: Sequence[_Rule], origin: str, method: str, names: Sequence[
     additions += [f"{method} to AllowedMethods"] * (method not in rule.methods)
     additions += [f"{headers} to AllowedHeaders"] * bool(refused[number])
     if not of_origin:
-        cause = f"No CORS rule of the bucket allows the origin {quoted(origin)}."
+        cause = f"No CORS rule on the bucket allows the origin {quoted(origin)}."
         nearest = f"allows {listed(rule.origins.texts)}"
     elif method not in rule.methods:
-        cause = f"No CORS rule of the bucket allows the method {method} for the origin {quoted(origin)}."
+        cause = f"No CORS rule on the bucket allows the method {method} for the origin {quoted(origin)}."
         nearest = f"allows {', '.join(dict.fromkeys(rule.methods))}"
     else:
         cause = (
-            f"No CORS rule of the bucket allows {method} from {quoted(origin)} with the requested headers."
+            f"No CORS rule on the bucket allows {method} from {quoted(origin)} with the requested headers."
         )
         nearest = f"does not allow {headers}"
     return joined(
         cause,
-        f"The nearest, rule {number}, {nearest}.",
+        f"The closest match, rule {number}, {nearest}.",
         f"Add {', and '.join(additions)} with PutBucketCors.",
     )

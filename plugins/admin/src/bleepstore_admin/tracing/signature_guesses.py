@@ -27,9 +27,14 @@ USUAL_TYPES = (
     "application/json",
 )
 USUAL_PREFIXES = ("/s3", "/storage", "/minio")
-KEEP_HOST = "Let the proxy keep the Host header with its port (nginx: `proxy_set_header Host $http_host;`)."
-KEEP_METHOD = "A proxy must keep the method (nginx: `proxy_cache_convert_head off;`)."
-KEEP_PATH = "Let the proxy pass the path unchanged (nginx: `proxy_pass` without a path after the port)."
+KEEP_HOST = (
+    "Configure the proxy to preserve the Host header with its port (nginx: `proxy_set_header Host "
+    "$http_host;`)."
+)
+KEEP_METHOD = "A proxy must preserve the method (nginx: `proxy_cache_convert_head off;`)."
+KEEP_PATH = (
+    "Configure the proxy to pass the path unchanged (nginx: `proxy_pass` without a path after the port)."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +80,7 @@ def secret_guesses(sent: Signed) -> Iterator[Guess]:
         ((f"{secret} ",), "ends with a space. Remove the space."),
         (
             (f"\ufeff{secret}", f"\ufeff{secret}\r\n"),
-            "begins with a BOM. Save its file as UTF-8 without BOM.",
+            "begins with a BOM. Save its file as UTF-8 without a BOM.",
         ),
         ((f'"{secret}"\n',), "is in quotes and ends with a line break. Remove both."),
         ((f" {secret}",), "begins with a space. Remove the space."),
@@ -85,7 +90,7 @@ def secret_guesses(sent: Signed) -> Iterator[Guess]:
             yield replace(sent, secret=Secret(variant)), f"The client's secret key {mistake}"
     yield (
         replace(sent, secret=Secret(secret.strip(" \t\r\n\"'"))),
-        "The server's secret key has quotes or white space around it, and the client's has not. Remove them "
+        "The server's secret key has quotes or whitespace around it, but the client's does not. Remove them "
         "where the key is configured.",
     )
 
@@ -116,7 +121,10 @@ def _headers(x: Exchange, sent: Signed) -> Iterator[Guess]:
                 change = f"to {quoted(actual)}" if actual else "by removing it"
                 cause = f"A proxy changed `Accept-Encoding` from `{value}` {change}."
                 # ``identity`` needs no guess, because the server accepts it.
-                yield sent.with_header("accept-encoding", value), f"{cause} Let the proxy keep this header."
+                yield (
+                    sent.with_header("accept-encoding", value),
+                    f"{cause} Configure the proxy to preserve this header.",
+                )
     if sent.version == 2 and sent.is_link:
         yield from _headers_of_link_v2(x, sent)
     # Node sends the characters of a value as ISO-8859-1, and its SDK signs them as UTF-8.
@@ -139,7 +147,7 @@ def _headers_of_link_v2(x: Exchange, sent: Signed) -> Iterator[Guess]:
     if names := [name for name in names if name != "content-type"]:
         changed = [name for name in names if name in signed]
         added = [name for name in names if name not in signed]
-        cause = f"The link was signed with another value of {listed(changed)}. " if changed else ""
+        cause = f"The link was signed with a different value of {listed(changed)}. " if changed else ""
         cause += f"The link was signed without {listed(added)}, and used with it. " if added else ""
         headers = {**sent.headers, **dict.fromkeys(names)}
         yield replace(sent, headers=headers), f"{cause}Sign the link with the headers that are sent."
@@ -190,7 +198,7 @@ def _hosts(x: Exchange, sent: Signed, hosts_of_key: Sequence[str]) -> Iterator[G
         elif is_proxied or not sent.is_link:
             remedy = KEEP_HOST if not sent.is_link or host == forwarded else f"{_SIGN_FOR_HOST} {KEEP_HOST}"
         else:
-            remedy = f"{_SIGN_FOR_HOST} A proxy must keep the Host header."
+            remedy = f"{_SIGN_FOR_HOST} A proxy must preserve the Host header."
         yield sent.with_header("host", host), f"{cause} {remedy}"
 
 
@@ -228,7 +236,7 @@ def _prefixes(x: Exchange, sent: Signed) -> Iterator[Guess]:
     for prefix in dict.fromkeys(prefix.rstrip("/") for prefix in (*named, *USUAL_PREFIXES)):
         if prefix and prefix.isascii():
             cause = f"A proxy removed {quoted(prefix)} from the path."
-            cause += " The signature covers the path, so give the server a host name or a port of its own."
+            cause += " The signature covers the path, so give the server its own host name or port."
             yield replace(sent, path=prefix + sent.path), cause
             if sent.path == "/":  # botocore adds no slash to the path of an endpoint
                 yield replace(sent, path=prefix), cause
@@ -241,7 +249,7 @@ def _paths(sent: Signed) -> Iterator[Guess]:
     decoded = (
         f"The path was decoded after it was signed, or the client encoded it twice to sign it. {KEEP_PATH}"
     )
-    plus = "A `+` and a space were exchanged in the path. Encode them as `%2B` and `%20`."
+    plus = "A `+` and a space were swapped in the path. Encode them as `%2B` and `%20`."
     variants = {
         path.replace("%20", "%2B"): plus,
         encoded.replace("%2B", "%20"): plus,
@@ -259,7 +267,10 @@ def _slashes(sent: Signed) -> Iterator[Guess]:
     path = sent.path
     if "//" in path:
         cause = "The path has a doubled slash, and was signed with a single one."
-        yield replace(sent, path=re.sub("/+", "/", path)), f"{cause} Check the slashes of endpoint and key."
+        yield (
+            replace(sent, path=re.sub("/+", "/", path)),
+            f"{cause} Check the slashes in the endpoint and key.",
+        )
     cause = f"The path was signed with a doubled slash, which was merged into one. {KEEP_PATH}"
     slashes = [at for at, character in enumerate(path[:1024]) if character == "/"]
     for at in (*slashes[1:4], 0):

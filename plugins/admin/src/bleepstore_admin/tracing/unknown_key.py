@@ -37,16 +37,16 @@ def unknown_key(x: Exchange) -> str:
         return joined(*_unusable(x, f"{subject} of user {user.name}", key, user))
     if key.startswith(PREFIX) and len(key) == _TEMPORARY_LENGTH:
         return (
-            f"{subject} has the form of a temporary key, and came without a session token. "
-            "Set AWS_SESSION_TOKEN, or give the token to the client."
+            f"{subject} looks like a temporary key, but was sent without a session token. Set "
+            "AWS_SESSION_TOKEN, or give the token to the client."
         )
     bare = key.strip(_PADDING)
     if bare != key and (x.services.accounts.credentials(bare) or _owner(x, bare)):
-        return f"{subject} is a known key with quotes or white space around it. Remove them in the client."
+        return f"{subject} is a known key with quotes or whitespace around it. Remove them in the client."
     return joined(
         f"{subject} does not exist on this server.",
-        "Check that the client has not swapped access key and secret key.",
-        f"{command(x, 'user', 'list')} shows the keys of users.",
+        "Check that the client has not swapped the access key and secret key.",
+        f"{command(x, 'user', 'list')} lists users' access keys.",
     )
 
 
@@ -69,7 +69,7 @@ def _unusable(x: Exchange, subject: str, key: str, user: UserRecord) -> tuple[st
     if user.disabled:
         return f"{subject} is refused, because the user is disabled.", "Enable the user."
     if record.expires is not None and record.expires <= x.now:
-        return f"{subject} has expired at {format_time(record.expires)}.", new_key
+        return f"{subject} expired at {format_time(record.expires)}.", new_key
     if not record.active:
         if is_argument and shown_key(key) == key:
             return (
@@ -80,6 +80,6 @@ def _unusable(x: Exchange, subject: str, key: str, user: UserRecord) -> tuple[st
     if x.services.users is not None and without_waiting(x.services.users.key(key)) is None:
         return (
             f"{subject} cannot sign, because the server lacks its secret key.",
-            f"{command(x, 'status')} has the remedy.",
+            f"{command(x, 'status')} shows how to fix this.",
         )
     return (f"{subject} was changed during the request. Send the request again.",)

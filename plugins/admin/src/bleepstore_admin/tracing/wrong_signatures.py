@@ -29,15 +29,15 @@ MAX_TEXT = 16_384
 """A request with more signed characters is not examined."""
 MAX_LISTED = 20
 MAX_LISTED_VALUE = 80
-_WRONG_SECRET = "The client probably has a wrong secret key."  # noqa: S105 - a sentence, not a secret
-NOTHING_FITS = f"{_WRONG_SECRET} None of the other usual mistakes fits the signature."
+_WRONG_SECRET = "The client probably has the wrong secret key."  # noqa: S105 - a sentence, not a secret
+NOTHING_FITS = f"{_WRONG_SECRET} None of the other common mistakes explains the signature."
 NOT_EXAMINED = (
     f"{_WRONG_SECRET} The signature was not examined, because there were too many at once or the request is "
     "large."
 )
 CHANGED_BODY = (
-    "The signature of the headers is right, but that of a chunk of the body is wrong. Check whether the body "
-    "was changed after it was signed."
+    "The header signature is correct, but a chunk signature is wrong. Check whether the body was changed "
+    "after it was signed."
 )
 _OF_SIGNATURE = ("x-amz-date", "x-amz-content-sha256", "x-amz-decoded-content-length")
 
@@ -51,7 +51,7 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
         sent = Signed("POST", "", "", {}, claim.secret, claim.signature, is_link=False, version=4)
         may_guess = may_guess and len(claim.policy) <= MAX_TEXT
         finding = _first_fitting(secret_guesses(sent), fits) if may_guess else None
-        remedy = "If the key is right, check that the form has the field `policy` as it was signed."
+        remedy = "If the key is correct, check that the form has the field `policy` as it was signed."
         return Cause.of(finding or f"{NOTHING_FITS if may_guess else NOT_EXAMINED} {remedy}")
     if isinstance(claim, Claim):
         sent = _sent_v4(x, claim)
@@ -71,11 +71,11 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
             return Cause.of(finding)
     if missing := [name for name, value in sent.headers.items() if value is None and sent.version == 4]:
         return Cause.of(
-            f"The header {', '.join(map(quoted, missing[:3]))} was signed, but the request does not have it. "
-            "Send it with the signed value, and check that no proxy removes it."
+            f"The header {', '.join(map(quoted, missing[:3]))} was signed, but the request does not include "
+            "it. Send it with the signed value, and check that no proxy removes it."
         )
-    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} If the key is right, check that"
-    start += f" nothing on the way changed the query, the path {quoted(sent.path)} or the signed headers: "
+    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} If the key is correct, check that"
+    start += f" nothing in transit changed the query, the path {quoted(sent.path)} or the signed headers: "
     text = start + _listed(x, sent.headers, with_metadata=True)
     if any(map(_is_metadata, sent.headers)):
         return Cause.of(text, start + _listed(x, sent.headers, with_metadata=False))

@@ -12,7 +12,7 @@ from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outc
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE", type=Path, help="the file of encryption.root_key_file")
+    parser.add_argument("file", metavar="FILE", type=Path, help="the file set in encryption.root_key_file")
     add_json_option(parser)
 
 
@@ -28,7 +28,7 @@ def run(options: Namespace) -> int:
         raise CommandFailed(f"{file}: {error.strerror}") from error
     print_outcome(
         {"file": str(file), "keys": count},
-        f"{file}: has {count} keys now, and the new one is first.",
+        f"{file}: now contains {count} keys, with the new one first.",
         "Save a copy of the file, copy it to all nodes of a cluster, and then run `bleepstore key rotate`.",
         as_json=options.json,
     )

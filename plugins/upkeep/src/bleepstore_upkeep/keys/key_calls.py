@@ -22,10 +22,12 @@ MAX_SERIES = 100
 def _keyring(call: Call) -> Keyring:
     keyring = call.services.objects.keyring
     if call.services.objects.is_watched:
-        raise AdminError("NotImplemented", "This server has no keys. It serves a folder of plain files.")
+        raise AdminError(
+            "NotImplemented", "This server has no encryption keys. It serves a folder of plain files."
+        )
     if keyring is None:
         raise AdminError(
-            "NotImplemented", "This server has no keys. A gateway leaves encryption to its cloud."
+            "NotImplemented", "This server has no encryption keys. A gateway leaves encryption to its cloud."
         )
     return keyring
 

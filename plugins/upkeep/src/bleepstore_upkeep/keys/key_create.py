@@ -10,12 +10,13 @@ from bleepstore.objects.encryption.root_keys import new_key
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
 LOST_KEY = (
-    "If this file is lost, all that it encrypts is lost. Keep a copy apart from the store and its backups."
+    "If this file is lost, everything it encrypts is lost. Keep a copy separate from the store and its "
+    "backups."
 )
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE", type=Path, help="the new file, outside of the data directory")
+    parser.add_argument("file", metavar="FILE", type=Path, help="the new file, outside the data directory")
     add_json_option(parser)
 
 
@@ -26,7 +27,7 @@ def run(options: Namespace) -> int:
         write_key_file(file, f"{new_key()}\n", replace=False)
     except FileExistsError:
         raise CommandFailed(
-            f"{file}: exists and is not changed: `bleepstore key add` adds a key to it"
+            f"{file}: already exists and was not changed: `bleepstore key add` adds a key to it"
         ) from None
     except OSError as error:
         raise CommandFailed(f"{file}: {error.strerror}") from error

@@ -136,9 +136,9 @@ async def probe_provider(keyring: Keyring, newest: Sequence[DataKey]) -> None:
 def _root_key_problem(fault: str, *, is_needed: bool) -> Problem:
     if is_needed:
         remedy = (
-            "Restore the present root key from your copy, or in a cluster from another node. A changed file "
-            "needs no restart, a changed setting does. If the key is lost, create a new one and run "
-            "`bleepstore key rotate DIR --force`: the old objects then stay unreadable."
+            "Restore the current root key from your copy, or in a cluster from another node. Restart only if "
+            "you change the setting, not the file. If the key is lost, create a new one and run `bleepstore "
+            "key rotate DIR --force`: the old objects then stay unreadable."
         )
     else:
         remedy = (
@@ -153,7 +153,8 @@ def _lost_problem(count: int) -> Problem:
     return Problem(
         kind=LOST,
         severity="critical",
-        text=f"An earlier root key is missing, so the objects of {count} of the data keys cannot be read.",
+        text=f"An earlier root key is missing, so objects encrypted with {count} of the data keys cannot be "
+        "read.",
         remedy="Add the earlier key as the last line of encryption.root_key_file, and run `bleepstore key "
         f"rotate DIR`. If it is lost, run `bleepstore status --acknowledge {LOST}`.",
         is_loss=True,
@@ -165,7 +166,7 @@ def _provider_problem(fault: str) -> Problem:
         kind="key-provider",
         severity="critical",
         text=f"The key provider is not usable, so requests that need its keys fail with 500 ({fault}).",
-        remedy="Start or unseal the service, or correct its address, the credentials or the key that the "
-        "reason names. Only changed settings need a restart.",
+        remedy="Start or unseal the service, or correct its address, the credentials or the key named in the "
+        "error. Restart only if you change a setting.",
         fails_requests=True,
     )

@@ -26,9 +26,9 @@ OLD_BACKUPS = "Earlier backups at a URL keep the old keys until they expire."
 
 
 def configure(parser: ArgumentParser) -> None:
-    text = "continue although the root key is lost: new objects can be written, old ones stay unreadable"
+    text = "continue even if the root key is lost: new objects can be written, old ones stay unreadable"
     parser.add_argument("--force", action="store_true", help=text)
-    text = "in a cluster: continue although nodes do not answer; give them the root key before they start"
+    text = "in a cluster: continue even if nodes do not answer; give them the root key before they start"
     parser.add_argument("--skip-silent-nodes", action="store_true", help=text)
     add_json_option(parser)
 
@@ -59,7 +59,7 @@ def _success(keyring: Keyring, count: int) -> Iterator[str]:
     yield "New objects get new data keys. `bleepstore rekey` encrypts existing objects with them."
     if keyring.settings.has_root_key:
         keys = "The data key is" if count == 1 else f"All {count} data keys are"
-        yield f"{keys} wrapped with the present keys."
+        yield f"{keys} wrapped with the current keys."
 
 
 async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: bool) -> None:
@@ -83,12 +83,12 @@ async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: boo
     if (silent := nodes("silent")) and is_new and not skip_silent:
         refusals.append(f"these nodes do not answer: {silent}; start them, or add --skip-silent-nodes")
     if refusals:
-        raise CommandFailed(f"nothing is rotated: {'; '.join(refusals)}")
+        raise CommandFailed(f"nothing was rotated: {'; '.join(refusals)}")
     if is_new and silent:
         print_error(f"these nodes do not answer, and need the new root key before they start: {silent}")
     if is_new and (unknown := nodes("unknown")):  # the command worked with these releases, so it goes on
         print_error(
-            f"these nodes run an earlier release and cannot be asked; they need the new root key: {unknown}"
+            f"these nodes run an earlier release and cannot be checked; they need the new root key: {unknown}"
         )
 
 
@@ -103,9 +103,11 @@ async def _rotate(keyring: Keyring, *, force: bool) -> tuple[int, Sequence[tuple
 def keyring_of(services: Services) -> Keyring:
     """The keyring of the store. Raises CommandFailed if it has none, or cannot be changed."""
     if services.objects.is_watched:
-        raise CommandFailed("this store has no keys: it serves a folder of plain files")
+        raise CommandFailed("this store has no encryption keys: it serves a folder of plain files")
     if services.objects.keyring is None:
-        raise CommandFailed("this store has no keys of its own: a gateway leaves encryption to its cloud")
+        raise CommandFailed(
+            "this store has no encryption keys of its own: a gateway leaves encryption to its cloud"
+        )
     if services.metadata.read_only:
         raise CommandFailed("the store is read-only: restore the backup first")
     return services.objects.keyring

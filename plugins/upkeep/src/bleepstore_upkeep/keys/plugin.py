@@ -73,11 +73,13 @@ class KeysPlugin:
                 module=f"{__package__}.key_create",
             ),
             CommandSpec(
-                name="add", help="put a new root key first in its file", module=f"{__package__}.key_add"
+                name="add",
+                help="add a new root key at the top of the key file",
+                module=f"{__package__}.key_add",
             ),
             CommandSpec(
                 name="rotate",
-                help="use new data keys for new objects, and wrap all data keys with the present root key",
+                help="use new data keys for new objects, and wrap all data keys with the current root key",
                 module=f"{__package__}.key_rotate",
                 store=True,
             ),
@@ -96,7 +98,7 @@ class KeysPlugin:
             ),
             CommandSpec(
                 name="rekey",
-                help="encrypt existing objects with the newest keys, also while the server runs",
+                help="encrypt existing objects with the newest keys, even while the server is running",
                 module=f"{__package__}.rekey_command",
                 store=True,
                 group="Users and encryption",
@@ -124,7 +126,7 @@ async def protect_keys(services: Services) -> None:
         try:
             return await keyring.protect()
         except KeyUnavailable as fault:  # the keyring has logged it
-            services.report("keys", f"waits for the root key: {fault}")
+            services.report("keys", f"waiting for the root key: {fault}")
             await asyncio.sleep(RETRY_INTERVAL)
 
 

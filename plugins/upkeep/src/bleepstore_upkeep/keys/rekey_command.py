@@ -52,7 +52,7 @@ MAX_ATTEMPTS = 4
 OUTCOMES = {
     "current": "already have the newest key",
     "plain": "stay unencrypted",
-    "customer": "have keys of their clients (SSE-C)",
+    "customer": "use customer-provided keys (SSE-C)",
     "failed": "failed",
 }
 
@@ -62,8 +62,8 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--bucket", action="append", type=address, default=[], metavar="BUCKET[/PREFIX]", help=text
     )
-    parser.add_argument("--prefix", default="", help="only keys that begin with this text")
-    parser.add_argument("--dry-run", action="store_true", help="count the versions, and rewrite none")
+    parser.add_argument("--prefix", default="", help="only object keys that begin with this text")
+    parser.add_argument("--dry-run", action="store_true", help="count the versions without rewriting them")
     add_json_option(parser)
 
 
@@ -223,7 +223,7 @@ class Rekey:
                         raise
                 except CHANGED:
                     await self._services.objects.renew(now, record)
-        raise S3Error("OperationAborted", "it changes faster than it can be rewritten")
+        raise S3Error("OperationAborted", "it is changing faster than it can be rewritten")
 
     async def _rewrite(self, bucket: BucketRecord, record: ObjectRecord) -> str:
         existing = record.properties.attributes.encryption

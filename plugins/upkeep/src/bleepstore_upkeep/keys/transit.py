@@ -123,9 +123,9 @@ class TransitProvider(KeyProvider):
     ) -> Mapping[str, Any]:
         status, document, errors = await self._send(f"auth/token/{call}", parameters)
         if status == 403:
-            raise self._fault("refuses the token: it is wrong or has expired, or lacks the policy default")
+            raise self._fault("rejected the token: it is wrong or has expired, or lacks the default policy")
         if status != 200 or document is None or not isinstance(result := document.get(part), dict):
-            raise self._fault(f"answers {status} for auth/token/{call}: {errors}".removesuffix(": "))
+            raise self._fault(f"returned {status} for auth/token/{call}: {errors}".removesuffix(": "))
         return result
 
     async def close(self) -> None:
@@ -149,13 +149,13 @@ class TransitProvider(KeyProvider):
             return data
         # The status is 403 for an invalid token, and for a path outside of the policy of a valid token.
         if status == 403 and (await self._send("auth/token/lookup-self")).status != 200:
-            raise self._fault("refuses the token: it is wrong or has expired, or lacks a permission")
+            raise self._fault("rejected the token: it is wrong or has expired, or lacks a permission")
         if status == 404 and errors:
             raise self._fault(f"has no transit engine at {self._mount}: check mount and namespace")
         if status in (403, 404) and parameters is None:
             raise UnknownKey(f"Key '{name}' does not exist, or the server may not use it.")
         subject = f" for {path}" if status < 500 and status != 429 else ""
-        raise self._fault(f"answers {status}{subject}: {errors}".removesuffix(": "))
+        raise self._fault(f"returned {status}{subject}: {errors}".removesuffix(": "))
 
     async def _send(self, path: str, parameters: Mapping[str, str] | None = None) -> _Answer:
         """POST the parameters, or GET if there are none."""
@@ -179,7 +179,7 @@ class TransitProvider(KeyProvider):
             async with asyncio.timeout(self._settings.timeout / 1000), await transport.send(request) as reply:
                 content = await reply.read(MAX_REPLY_BYTES)
         except TimeoutError:
-            raise self._fault("does not answer: it takes too long") from None
+            raise self._fault("does not answer: timed out") from None
         except ClientError as error:
             raise KeyUnavailable(f"encryption.transit: {error.message.removesuffix('.')}") from None
         try:
@@ -212,7 +212,7 @@ class TransitProvider(KeyProvider):
         return KeyUnavailable(f"encryption.transit: {self._settings.url} {text}")
 
     def _not_transit(self, status: int = 200) -> KeyUnavailable:
-        return self._fault(f"answers {status}, but not as a transit engine: check url and mount")
+        return self._fault(f"returned {status}, but not as a transit engine: check url and mount")
 
 
 def _name(key: str) -> str:

@@ -21,18 +21,20 @@ _PATH = r"/?[\w-][\w.-]*(?:/[\w-][\w.-]*)*/?"
 class TransitSettings(HashableValue):
     """Section ``encryption.transit``: the transit engine of Vault or OpenBao."""
 
-    url: str = setting(REQUIRED, "Address of Vault or OpenBao, such as https://vault.example.com:8200.")
-    token: Secret | None = setting(None, "The token. The server renews it, if it is renewable.")
+    url: str = setting(REQUIRED, "URL of Vault or OpenBao, such as https://vault.example.com:8200.")
+    token: Secret | None = setting(None, "Vault token. The server renews it if it is renewable.")
     token_file: Path | None = setting(
-        None, "File with the token, instead of token. It is read at each use, so an agent can replace it."
+        None,
+        "File that contains the token, as an alternative to token. It is read on every use, so an agent can "
+        "replace it.",
     )
     mount: str = setting("transit", "Path at which the transit engine is mounted.")
-    namespace: str = setting("", "Namespace of the engine. By default the root namespace.")
+    namespace: str = setting("", "Namespace of the transit engine. Defaults to the root namespace.")
     ca_file: Path | None = setting(
-        None, "PEM file with the authorities that may sign the certificate. By default those of the system."
+        None, "PEM file with the CA certificates to trust. Defaults to the system trust store."
     )
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
-    timeout: Duration = setting(Duration(5_000), "How long the service may take to answer.")
+    timeout: Duration = setting(Duration(5_000), "How long to wait for a response from the service.")
 
     def __post_init__(self) -> None:
         """Validate the settings. Raises ValueError.

@@ -62,8 +62,8 @@ class TokenWatch:
             return margin + 1
         end = datetime.now(UTC) + timedelta(seconds=token.seconds)
         self._problem = self._warning(
-            f"The token of encryption.transit expires at {format_time(end)}, and cannot be renewed "
-            "beyond that. Then requests that need Vault fail with 500.",
+            f"The token of encryption.transit expires at {format_time(end)}, and cannot be renewed beyond "
+            "that. Once it expires, requests that need Vault will fail with 500.",
             "Create",
         )
         return math.inf
@@ -155,7 +155,7 @@ def _weakness(token: TokenState) -> str:
     if token.seconds is None:
         return ""
     if not token.is_orphan:
-        return f"encryption.transit: the token ends with the login that created it: {REMEDY}"
+        return f"encryption.transit: the token expires with the login that created it: {REMEDY}"
     if not token.is_periodic:
         return f"encryption.transit: the token is not periodic, so an agent must replace it; or {REMEDY}"
     return ""

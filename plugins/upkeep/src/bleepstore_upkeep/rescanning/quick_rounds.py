@@ -110,7 +110,7 @@ class QuickRounds:
                 pause = await self.scan()
                 await asyncio.sleep(pause)
         except Exception as error:
-            log.info("quick scans pause until the next full scan has ended: %s", error)
+            log.info("quick scans are paused until the next full scan has finished: %s", error)
             log.debug("the quick scan failed here", exc_info=True)
 
     async def scan(self) -> float:

@@ -155,7 +155,7 @@ class Rescan:
             self._add_finding("unreadable", found.bucket, found.key, str(fault))
             return
         if row is None:
-            text = "the store does not know this object"
+            text = "the store has no record of this object"
             await self._report_difference("unknown", bucket, found.bucket, found.key, None, text, "added")
         elif detail := await self._difference(row, found):
             await self._report_difference(
@@ -181,9 +181,9 @@ class Rescan:
         if self._services.objects.is_watched and not whole.headers:
             return None  # only the row has them
         if dict(whole.metadata) != dict(row.properties.attributes.metadata):
-            return f"{self._place} has other metadata"
+            return f"{self._place} has different metadata"
         if dict(whole.headers) != dict(row.properties.attributes.headers):
-            return f"{self._place} has other headers"
+            return f"{self._place} has different headers"
         return None
 
     async def _check_row(self, bucket: BucketRecord, entry: ObjectEntry) -> None:
@@ -207,7 +207,7 @@ class Rescan:
             return
         self._report.count_object()
         if found is None:
-            detail = f"missing in {self._place}"
+            detail = f"missing from {self._place}"
             await self._report_difference(
                 "removed", bucket, bucket.name, entry.key, row, detail, "removed from the metadata"
             )

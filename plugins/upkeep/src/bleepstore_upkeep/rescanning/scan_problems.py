@@ -29,8 +29,8 @@ def first_scan(place: str, progress: str) -> Problem:
     return Problem(
         kind="first-scan",
         severity="warning",
-        text=f"The first scan of {place} has found {progress}. Until it ends, the server is not ready, and "
-        "listings get 503.",
+        text=f"The first scan of {place} has found {progress}. Until it finishes, the server is not ready, "
+        "and listings return 503.",
         remedy="Wait. After a restart, the scan does not read these files again.",
     )
 
@@ -39,8 +39,9 @@ def stalled(path: str) -> Problem:
     return Problem(
         kind="scan-stalled",
         severity="warning",
-        text=f"The scan makes no progress in {path}, so no listing shows the changes of other programs.",
-        remedy="Check that its drives and network mounts answer.",
+        text=f"The scan is making no progress in {path}, so listings do not show changes made by other "
+        "programs.",
+        remedy="Check that its drives and network mounts are responding.",
     )
 
 
@@ -50,7 +51,7 @@ def of_round(place: str, ended: Round, only_bucket: str | None) -> list[Problem]
             kind="folder-not-mounted",
             subject=one_line(skipped.path).removesuffix("/"),
             severity="critical",
-            text=f"{one_line(skipped.cause)}. Requests for its files get 503, and their metadata is kept.",
+            text=f"{one_line(skipped.cause)}. Requests for its files return 503, and their metadata is kept.",
             remedy=_mount_remedy(skipped.path.partition("/")[0]),
         )
         for skipped in ended.skipped["unmounted"]
@@ -73,13 +74,13 @@ def _unreadable_remedy(ended: Round, only_bucket: str | None) -> str:
     sentences = []
     paths = [skipped.path for skipped in ended.skipped["unreadable"]]
     if advice := how_to_exclude(paths, only_bucket, ended.buckets, total=ended.counts["unreadable"]):
-        sentences.append(f"To leave them out, {advice}.")
+        sentences.append(f"To exclude them, {advice}.")
     else:
         sentences.append("No excluded name would hide only these paths.")
-    sentences.append("To serve them, let the server's user read them.")
+    sentences.append("To serve them, give the server's user read permission.")
     if sys.platform == "darwin":
         sentences.append(f"{MACOS_PRIVACY}.")
-    sentences.append("`bleepstore rescan` lists all.")
+    sentences.append("`bleepstore rescan` lists them all.")
     return " ".join(sentences)
 
 
@@ -87,8 +88,8 @@ def _mount_remedy(bucket: str) -> str:
     if not bucket:
         return (
             "Mount the folder, or start the server with its new path. If its files were removed on purpose, "
-            "delete their metadata with `bleepstore rescan --fix`. If its mark was deleted, a restart prints "
-            "how to create it again."
+            "delete their metadata with `bleepstore rescan --fix`. If its marker was deleted, a restart "
+            "prints how to create it again."
         )
     return (
         "Mount it. If its files were removed on purpose, delete their metadata with "

@@ -45,11 +45,12 @@ SLOW_ROUND = 2.5
 """Quick rounds begin after a round that takes more seconds than this, with its pause."""
 MAX_WATCHED = 50_000
 """Folders of the largest tree that has quick rounds. Each takes about 350 bytes."""
-NOT_MOUNTED = "The folder of this bucket is not mounted."
-UNREADABLE = "The server cannot read the folder of this bucket."
+NOT_MOUNTED = "This bucket's folder is not mounted."
+UNREADABLE = "The server cannot read this bucket's folder."
 EXCLUDED = (
-    "the store has objects at excluded names, and hides them: %s. Their files, tags and ACLs are kept. To "
-    "serve a name again, replace it with '!NAME', including the quotes, in --exclude or storage.files.exclude"
+    "the store has objects with excluded names, and hides them: %s. Their files, tags and ACLs are kept. To "
+    "serve a name again, replace it with '!NAME', including the quotes, in --exclude or "
+    "storage.files.exclude"
 )
 
 log = logging.getLogger("bleepstore.scan")
@@ -121,7 +122,7 @@ class Scanner(Scans):
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
         summary = f"{counted(current.files, 'file')} in {seconds_in_words(monotonic() - current.began)}"
         if is_first and scanned.holder:
-            log.info("the first scan of %s has ended: %s", self._storage.place, summary)
+            log.info("the first scan of %s has finished: %s", self._storage.place, summary)
         self._services.report(
             "scan", f"{summary}, {current.adopted:,} changed; next round in {seconds_in_words(pause)}"
         )

@@ -42,7 +42,7 @@ async def scrub_periodically(services: Services, days: int) -> None:
         try:
             result = (await scrub.slice(range(ending, ending + 1)))._asdict()
         except MetadataDamaged:  # the end of the lap names the rows, and begins a new round
-            log.warning("slice %02x is not checked completely, because the metadata is damaged", ending)
+            log.warning("slice %02x was not fully checked, because the metadata is damaged", ending)
             result = {"has_all_disks": False, "has_damage": True}
             scrub = _paced_scrub(services)
         progress.add(now, services.clock(), period, **result)

@@ -225,7 +225,7 @@ class Scrub:
             command = CountUsage(**self._services.stamp(), bucket=bucket.id)
             with contextlib.suppress(Refused):  # the bucket was just deleted
                 await self._metadata.apply(command)
-                detail = "the recorded number or size of its objects was wrong, and is corrected"
+                detail = "the recorded number or size of its objects was wrong, and has been corrected"
                 self._add_finding(Finding(kind=Kind.MISCOUNTED, blob=bucket.name, detail=detail))
 
     async def slice(self, endings: range) -> SliceResult:

@@ -25,7 +25,7 @@ from bleepstore_upkeep.scrubbing.scrub_report import (
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("--quick", action="store_true", help="compare only the names of the files")
+    parser.add_argument("--quick", action="store_true", help="compare only file names")
     parser.add_argument("--quarantine", action="store_true", help="move damaged files to quarantine/")
     parser.add_argument("--trash", action="store_true", help="move files that belong to no object to trash/")
     parser.add_argument(
@@ -43,10 +43,10 @@ async def _run(options: Namespace) -> int:
         if not services.storage.capabilities.scrub:
             if is_backup(services.directory):
                 raise CommandFailed(
-                    f"{services.directory}: is a backup with only metadata, so it has no objects to check. "
-                    "To check the metadata, restore it into a new directory with --trial"
+                    f"{services.directory}: is a metadata-only backup, so it has no objects to check. To "
+                    "check the metadata, restore it into a new directory with --trial"
                 )
-            remedy = "its plugin does not declare the capability scrub"
+            remedy = "its plugin does not declare the scrub capability"
             if services.storage.capabilities.layout is Layout.NATIVE:
                 remedy = "check its objects with `bleepstore rescan --verify`"
             raise CommandFailed(f"this storage backend cannot be scrubbed: {remedy}")

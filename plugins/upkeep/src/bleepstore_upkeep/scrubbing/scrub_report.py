@@ -14,8 +14,8 @@ SHOWN = 5
 """How many objects a line names."""
 MIB = 1024 * 1024
 UNCHECKED_ROWS = (
-    "some rows of the metadata have no checksums yet, so a changed value in them is not found; "
-    "a server of this release adds the checksums in the background"
+    "some metadata rows have no checksums yet, so damage to them cannot be detected; a server running this "
+    "release adds the checksums in the background"
 )
 
 
