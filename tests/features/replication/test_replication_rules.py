@@ -71,8 +71,9 @@ def allow(actions, resource):
 
 
 def of_manual(index, **names):
-    """A JSON block of the section "Rights", with other names of buckets."""
-    text = re.findall(r"```json\n(.*?)```", MANUAL.read_text().partition("\n## Rights")[2], re.DOTALL)[index]
+    """A JSON block of the section "Permissions", with the bucket names replaced."""
+    section = MANUAL.read_text().partition("\n## Permissions")[2]
+    text = re.findall(r"```json\n(.*?)```", section, re.DOTALL)[index]
     return json.loads(re.sub(r"photos(-copy)?", lambda match: names["copy" if match[1] else "photos"], text))
 
 

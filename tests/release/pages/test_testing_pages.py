@@ -112,7 +112,7 @@ def packages_of(environment: Path) -> dict[str, str]:
 
 @pytest.mark.system
 def test_tests_pass_with_moto_and_after_the_changed_line(tmp_path):
-    write(tmp_path, FROM_MOTO, "Forms and state", "Keep moto for other services")
+    write(tmp_path, FROM_MOTO, "Usage and test isolation", "Keep moto for other services")
     with Server() as production:
         shell = packages_of(EMULATORS / "moto") | {
             "AWS_ACCESS_KEY_ID": "test",
@@ -166,7 +166,7 @@ def test_recipes_of_time_and_cold_storage_pass(tmp_path):
 
 
 def test_failed_tests_print_the_output_on_the_page(tmp_path):
-    section = ("testing/faults.md", "The output of a failed test")
+    section = ("testing/faults.md", "Debug a failed test")
     (tmp_path / "test_mistakes.py").write_text(files(*section)["test_mistakes.py"])
     output = run(tmp_path, *PYTEST, "--tb=short", status=1)
     assert "\n2 failed" in output
