@@ -1,8 +1,8 @@
 apiVersion: v2
 name: bleepstore
-description: An S3-compatible object store, as one node or as a cluster
+description: An S3-compatible object store, as a single server or a cluster
 type: application
-# Both are the version in core/src/bleepstore/__init__.py.
+# Both match the version in core/src/bleepstore/__init__.py.
 version: 0.7.0
 appVersion: "0.7.0"
 kubeVersion: ">=1.27.0-0"

@@ -1,8 +1,8 @@
 # docs/operate/kubernetes.md explains these values. `image.repository` and `existingSecret` are required.
 
 image:
-  repository: ""          # the name of the image with its registry, without a tag
-  tag: ""                 # by default the version of the chart
+  repository: ""          # the image name, including the registry but without a tag
+  tag: ""                 # defaults to the chart version
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -14,56 +14,56 @@ replicas: 1
 #   manual    Kubernetes replaces only the pods that you delete
 #   forced    one at a time, without the check
 rollout: checked
-# In a cluster: a pod that starts is not ready before it has fetched its files from the other nodes.
+# In a cluster: a starting pod is not ready until it has fetched its files from the other nodes.
 waitForFiles: true
 
-# In a cluster: the zone of each pod in the order of their numbers, such as [a, b, c].
+# In a cluster: each pod's zone, in pod order, such as [a, b, c].
 zones: []
-# Or the label of the pod that contains its zone. Kubernetes 1.35 and newer set topology.kubernetes.io/zone.
+# Alternatively, the pod label that holds the zone. Kubernetes 1.35 and newer set topology.kubernetes.io/zone.
 zoneLabel: ""
 # In a cluster: the weight of each pod, such as [1, 1, 2], if you have enlarged some of the volumes.
 weights: []
 
-# The Secret with the keys. The chart never creates one.
+# The Secret that holds the credentials and keys. The chart never creates one.
 existingSecret: ""
-# The entries of that Secret. With `name`, an entry is in another Secret.
+# The entries in that Secret. Set `name` to read an entry from a different Secret.
 secrets:
   accessKey: {name: "", key: rootUser}
   secretKey: {name: "", key: rootPassword}
   keyFile: {name: "", key: keyFile}               # a random line of at least 32 characters
   clusterSecret: {name: "", key: clusterSecret}   # only in a cluster
   metricsToken: {name: "", key: metricsToken}     # only with serviceMonitor.enabled
-  rootKey: {name: "", key: ""}                    # with a key, all new objects are encrypted
+  rootKey: {name: "", key: ""}                    # if set, all new objects are encrypted
   backupKey: {name: "", key: backupKey}           # only with backup.to; from `bleepstore key create`
 
-# With `to`, the server backs itself up: docs/operate/backup.md. A run needs up to 200 MB of further memory.
+# Set `to` to enable scheduled backups: see docs/operate/backup.md. A run needs up to 200 MB of extra memory.
 backup:
-  to: ""                  # s3://BUCKET/PREFIX, gs://..., az://... or file:///FOLDER of extraVolumeMounts
+  to: ""                  # s3://BUCKET/PREFIX, gs://..., az://... or file:///FOLDER from extraVolumeMounts
   every: 1h
   at: ""                  # a time of day in UTC, such as "03:00"; it replaces every: 1h
   keep: 30d
-  endpoint: ""            # the URL of the service, if it is not the cloud itself
+  endpoint: ""            # the service URL, if it is not the provider's default
   region: ""              # for s3://
-  credentialsSecret: ""   # its entries become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  credentialsSecret: ""   # its entries become environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 
-# The settings of the same names: docs/reference/settings.md and docs/secure/users-and-policies.md.
+# These map to the settings of the same names: see docs/reference/settings.md and docs/secure/users-and-policies.md.
 buckets: []
-# A user has `secret: {key: KEY}` or `secret: {name: SECRET, key: KEY}` instead of `secret_key`.
+# Give each user `secret: {key: KEY}` or `secret: {name: SECRET, key: KEY}` instead of `secret_key`.
 users: []
 groups: {}
 policies: {}
 
-# Further settings, as in bleepstore.yaml. Write a secret as "${NAME}", and set NAME in `env`.
+# Additional settings, as in bleepstore.yaml. Write a secret as "${NAME}", and set NAME in `env`.
 # For example, TLS between the pods of a cluster, with the files in extraVolumes. Read "TLS between the pods" first.
 #   cluster: {tls: {certificate: /cluster-tls/tls.crt, key: /cluster-tls/tls.key, log: true}}
 config: {}
 env: []
 envFrom: []
 
-# The volume of each node. Kubernetes does not allow changes of these values after the installation.
+# Each node's volume. Kubernetes does not allow these values to change after installation.
 persistence:
   size: 100Gi
-  storageClass: ""        # by default that of the Kubernetes cluster
+  storageClass: ""        # defaults to the Kubernetes cluster's default class
   accessMode: ReadWriteOnce
 
 service:
@@ -85,7 +85,7 @@ ingress:
     nginx.ingress.kubernetes.io/proxy-buffering: "off"
   s3:
     host: ""
-    bucketHosts: false    # also BUCKET.HOST
+    bucketHosts: false    # also route BUCKET.HOST
     tlsSecret: ""
     annotations: {}
   console:
@@ -96,13 +96,13 @@ ingress:
 # For the Prometheus Operator.
 serviceMonitor:
   enabled: false
-  labels: {}              # those that the serviceMonitorSelector of your Prometheus requires
+  labels: {}              # labels required by your Prometheus serviceMonitorSelector
   interval: 30s
   tlsConfig: {}           # with config.server.tls
 
 # Whether the nodes of a cluster must run on different machines: required or preferred.
 antiAffinity: required
-# The pods have IPv6 addresses.
+# Enable if the pods have IPv6 addresses.
 ipv6: false
 
 # On OpenShift, set runAsUser, runAsGroup and fsGroup to null: it assigns the ids itself.
@@ -111,7 +111,7 @@ podSecurityContext:
   runAsUser: 10001
   runAsGroup: 10001
   fsGroup: 10001
-  # Otherwise Kubernetes changes the group of every file at each start.
+  # Otherwise Kubernetes changes the group of every file every time a pod starts.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 securityContext:
@@ -131,6 +131,6 @@ nodeSelector: {}
 nodeAffinity: {}
 tolerations: []
 topologySpreadConstraints: []
-# For example for certificates.
+# Additional volumes, for example for certificates.
 extraVolumes: []
 extraVolumeMounts: []

@@ -1,4 +1,4 @@
-# The configuration of a cluster. All nodes use the same file.
+# Cluster configuration. All nodes use the same file.
 server:
   host: 0.0.0.0
 auth:

@@ -1,8 +1,8 @@
 # A cluster of three nodes on one machine, each with its own volume. Start it with `docker compose up`.
-# Clients use port 9000, where HAProxy passes their requests to the nodes that are ready. The console of the first node
-# has port 9001. Run commands in a node: `docker compose exec node-1 bleepstore cluster status`.
+# Clients use port 9000, where HAProxy passes their requests to the nodes that are ready. The first node's console
+# is on port 9001. To run a command on a node: `docker compose exec node-1 bleepstore cluster status`.
 x-node: &node
-  # Without `image`, each node's image has its own name. Builds of one name at the same time can fail.
+  # Without `image`, each node's image has its own name. Concurrent builds with the same name can fail.
   build: {context: ../.., args: {EXTRAS: raft}}
   restart: unless-stopped
   environment:

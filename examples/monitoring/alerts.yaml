@@ -6,12 +6,12 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} is not responding."
       - alert: BleepStoreProblem
         expr: max by (job, kind, severity, node) (bleepstore_problems{kind!~"backup-(failed|overdue)"}) > 0
         for: 1m
         annotations:
-          summary: "The store has the problem {{ $labels.kind }}. Run `bleepstore status`."
+          summary: "The store reports the problem {{ $labels.kind }}. Run `bleepstore status`."
       - alert: BleepStoreBackupFailed
         expr: max by (job, node) (bleepstore_problems{kind="backup-failed"}) > 0
         for: 1m
@@ -23,7 +23,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The regular backup is overdue. Run `bleepstore status`."
+          summary: "The scheduled backup is overdue. Run `bleepstore status`."
       - alert: BleepStoreErrors
         expr: >-
           sum by (instance) (rate(bleepstore_requests_total{status="5xx"}[5m]))
@@ -31,7 +31,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of all requests with an error of the server. See its log."
+          summary: "{{ $labels.instance }} is failing {{ $value | humanizePercentage }} of all requests with a server error. See its log."
       - alert: BleepStoreDiskFull
         expr: >-
           bleepstore_storage_disk_free_bytes / bleepstore_storage_disk_bytes < 0.1
@@ -39,30 +39,30 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of a disk free. When the disk is full, writes fail with 507."
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} free space left on a disk. When the disk is full, writes fail with 507."
       - alert: BleepStoreDiskMissing
         expr: bleepstore_disk_present == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The disk {{ $labels.path }} of {{ $labels.instance }} is missing. Run `bleepstore status`."
+          summary: "The disk {{ $labels.path }} on {{ $labels.instance }} is missing. Run `bleepstore status`."
       - alert: BleepStoreWritesWait
         expr: min_over_time(bleepstore_metadata_queued_commands[5m]) > 500
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets more writes than its disk can sync. {{ $value }} writes are waiting."
+          summary: "{{ $labels.instance }} is receiving more writes than its disk can sync. {{ $value }} writes are waiting."
       - alert: BleepStoreNodeOut
         expr: bleepstore_metadata_members_in_service < bleepstore_metadata_members
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Only {{ $value }} nodes of the cluster are in service. Run `bleepstore cluster status`."
+          summary: "Only {{ $value }} cluster nodes are in service. Run `bleepstore cluster status`."
       - alert: BleepStoreEventsWait
         expr: bleepstore_target_lag_seconds > 300
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Events wait for the notification target {{ $labels.target }} since {{ $value | humanizeDuration }}. Run `bleepstore events status`."
+          summary: "Events have been waiting for notification target {{ $labels.target }} for {{ $value | humanizeDuration }}. Run `bleepstore events status`."
       - alert: BleepStoreReplicationBehind
         expr: >-
           max by (job, bucket, rule, target)
@@ -70,4 +70,4 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The copy of the bucket {{ $labels.bucket }} in {{ $labels.target }} has failed versions or is more than 15 minutes behind. Run `bleepstore replication status`."
+          summary: "Replication of bucket {{ $labels.bucket }} to {{ $labels.target }} has failed versions or is more than 15 minutes behind. Run `bleepstore replication status`."

@@ -4,6 +4,6 @@ scrape_configs:
     metrics_path: /_bleepstore/metrics
     static_configs:
       - targets: ["localhost:9000"]      # in a cluster, list all nodes
-    # On another machine, use the value of `metrics.token` in the configuration of the server:
+    # On another machine, use the value of `metrics.token` from the server's configuration:
     # authorization: {credentials_file: bleepstore.token}
 rule_files: [alerts.yaml]

@@ -1,16 +1,16 @@
-{{/* The backups of the server. After `helm upgrade --reuse-values` from an earlier chart, their values are missing. */}}
+{{/* Scheduled backups. After `helm upgrade --reuse-values` from an earlier chart, their values are missing. */}}
 
-{{/* The URL of the target, or nothing. */}}
+{{/* The target URL, or an empty string. */}}
 {{- define "bleepstore.backupTarget" -}}
 {{- (.Values.backup).to | default "" -}}
 {{- end }}
 
-{{/* The entry of a Secret with the key, as JSON. */}}
+{{/* The Secret entry that holds the backup key, as JSON. */}}
 {{- define "bleepstore.backupKey" -}}
 {{- .Values.secrets.backupKey | default (dict "key" "backupKey") | toJson -}}
 {{- end }}
 
-{{/* The section `backup` of bleepstore.yaml. */}}
+{{/* The `backup` section of bleepstore.yaml. */}}
 {{- define "bleepstore.backupSettings" -}}
 {{- if include "bleepstore.backupTarget" . -}}
 {{- $values := .Values.backup -}}
@@ -29,7 +29,7 @@
 {{- end -}}
 {{- end }}
 
-{{/* The list `envFrom` of the container. */}}
+{{/* The container's `envFrom` list. */}}
 {{- define "bleepstore.variableSources" -}}
 {{- $sources := .Values.envFrom | default list -}}
 {{- with (.Values.backup).credentialsSecret -}}
@@ -58,7 +58,7 @@
 {{- end -}}
 {{- /* The schema does not check these two, because its errors would print a password. */ -}}
 {{- if not (regexMatch "^([a-z][a-z0-9]*://[-.\\w]+(/[^?]*)?|file:///.+)?$" $target) -}}
-  {{- fail "backup.to: expected s3://BUCKET/PREFIX or file:///FOLDER; the address and the credentials are backup.endpoint and backup.credentialsSecret" -}}
+  {{- fail "backup.to: expected s3://BUCKET/PREFIX or file:///FOLDER; set the address and credentials in backup.endpoint and backup.credentialsSecret" -}}
 {{- end -}}
 {{- if not (regexMatch "^(https?://[^@]+)?$" ($values.endpoint | default "")) -}}
   {{- fail "backup.endpoint: expected an http:// or https:// address without a password" -}}

@@ -1,5 +1,5 @@
 {{/*
-The configuration of the server, and its secrets. Each entry of a Secret is the file /secrets/SECRET/KEY, so the
+The server's configuration and secrets. Each Secret entry is mounted at /secrets/SECRET/KEY, so the
 ConfigMap and the variables contain paths only.
 */}}
 
@@ -45,7 +45,7 @@ BLEEPSTORE_BACKUP_KEY_FILE: {{ include "bleepstore.backupKey" . }}
 {{- toYaml $keys -}}
 {{- end }}
 
-{{/* The settings that follow from the Ingresses. */}}
+{{/* The settings derived from the Ingresses. */}}
 {{- define "bleepstore.addresses" -}}
 {{- with .Values.ingress.s3 }}{{ if .host }}
 server:

@@ -1,6 +1,6 @@
 {{/*
-Names and labels. The names of the volume claims contain bleepstore.name. It therefore depends on the name of the
-release only: if a value could change it, an upgrade could start an empty store on new volumes.
+Names and labels. Volume claim names contain bleepstore.name, so it depends only on the
+release name: if a value could change it, an upgrade could start an empty store on new volumes.
 */}}
 
 {{- define "bleepstore.name" -}}
@@ -17,7 +17,7 @@ release only: if a value could change it, an upgrade could start an empty store 
 
 {{/*
 Selects the pods. Kubernetes copies these labels to the volume claims. They do not include
-app.kubernetes.io/instance, by which tools such as Argo CD find the objects that they may delete.
+app.kubernetes.io/instance, which tools such as Argo CD use to find the objects that they may delete.
 */}}
 {{- define "bleepstore.selector" -}}
 bleepstore/store: {{ include "bleepstore.name" . }}
@@ -46,7 +46,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- .Values.rollout | default "checked" -}}
 {{- end }}
 
-{{/* The protocol of the ports s3 and console. */}}
+{{/* The protocol of the s3 and console ports. */}}
 {{- define "bleepstore.scheme" -}}
 {{- $hasTls := dig "server" "tls" "certificate" "" .Values.config | empty | not -}}
 {{- range .Values.env -}}

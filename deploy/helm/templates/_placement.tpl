@@ -1,9 +1,9 @@
 {{/*
-The zone and the weight of each pod. All pods have one template, so the ConfigMap has a file for each pod, and a
-variable with the name of the pod selects it.
+Each pod's zone and weight. All pods share one template, so the ConfigMap has a file for each pod, and a
+variable containing the pod name selects it.
 */}}
 
-{{/* The files for the ConfigMap. Empty without the lists. */}}
+{{/* The files for the ConfigMap. Empty if neither list is set. */}}
 {{- define "bleepstore.placementFiles" -}}
 {{- $name := include "bleepstore.name" . -}}
 {{- range $number, $zone := .Values.zones }}
@@ -34,10 +34,10 @@ variable with the name of the pod selects it.
 {{- range $name := list "zones" "weights" "zoneLabel" -}}
   {{- $value := get $.Values $name -}}
   {{- if and $value (eq $replicas 1) -}}
-    {{- fail (printf "%s: is only for a cluster; remove it, or set replicas to 3 or more" $name) -}}
+    {{- fail (printf "%s: applies only to a cluster; remove it, or set replicas to 3 or more" $name) -}}
   {{- end -}}
   {{- if and $value (kindIs "slice" $value) (ne (len $value) $replicas) -}}
-    {{- fail (printf "%s: has %d entries, and replicas is %d; list one for each pod, in the order of their numbers" $name (len $value) $replicas) -}}
+    {{- fail (printf "%s: has %d entries, but replicas is %d; list one for each pod, in pod order" $name (len $value) $replicas) -}}
   {{- end -}}
 {{- end -}}
 {{- if and .Values.zones .Values.zoneLabel -}}

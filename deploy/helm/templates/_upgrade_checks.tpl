@@ -1,7 +1,7 @@
 {{/*
 Compares the values with the objects in Kubernetes, before Helm changes any of them. `lookup` finds nothing in
 `helm template`, which Argo CD uses: https://helm.sh/docs/chart_template_guide/functions_and_pipelines/
-Kubernetes then still refuses another mode or volume, because these fields of a StatefulSet are immutable.
+Kubernetes then still refuses a different mode or volume, because these fields of a StatefulSet are immutable.
 */}}
 
 {{- define "bleepstore.checkUpgrade" -}}
@@ -13,11 +13,11 @@ Kubernetes then still refuses another mode or volume, because these fields of a 
   {{- $running = int .spec.replicas -}}
   {{- $mode := get .spec.selector.matchLabels "bleepstore/mode" -}}
   {{- if not $mode -}}
-    {{- fail (printf "the StatefulSet %s was not created by this chart; to continue with its volumes, delete it and keep its claims, or choose another name for the release to start an empty store" $name) -}}
+    {{- fail (printf "the StatefulSet %s was not created by this chart; to continue with its volumes, delete it and keep its claims, or choose a different release name to start an empty store" $name) -}}
   {{- else if ne $mode (include "bleepstore.mode" $) -}}
     {{- fail (printf "replicas: an upgrade cannot change between a single server and a cluster; %s" $page) -}}
   {{- else if gt $running $replicas -}}
-    {{- fail (printf "replicas: %d nodes run, and may have the only copies of files; to remove one, %s" $running $page) -}}
+    {{- fail (printf "replicas: %d nodes are running and may hold the only copies of files; to remove one, %s" $running $page) -}}
   {{- end -}}
   {{- include "bleepstore.checkClaimTemplate" (list $ (first .spec.volumeClaimTemplates).spec) -}}
 {{- end -}}
@@ -26,7 +26,7 @@ Kubernetes then still refuses another mode or volume, because these fields of a 
   {{- $_ := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) | set $claims (toString .) -}}
 {{- end -}}
 {{- if and (ne $running $replicas) (get $claims (toString $replicas)) -}}
-  {{- fail (printf "replicas: the claim data-%s-%d would have no node, and may have the only copies of files; set more replicas, or %s" $name $replicas $page) -}}
+  {{- fail (printf "replicas: the claim data-%s-%d would have no node, and may hold the only copies of files; increase replicas, or %s" $name $replicas $page) -}}
 {{- end -}}
 {{- if and (gt $replicas 3) (get $claims "0") (not (get $claims "1")) -}}
   {{- fail "replicas: three new nodes could start an empty store without the single server; set 3, and add nodes later" -}}
@@ -58,7 +58,7 @@ two nodes are missing. Argument: (list $ NODES HAS_STATEFULSET). Pods also run w
   {{- if not $isReady }}{{ $down = append $down $name }}{{ end -}}
 {{- end -}}
 {{- if and $isRunning $down -}}
-  {{- fail (printf "rollout: an upgrade would stop another node while %s %s not ready, and the cluster could lose its majority; wait, or if this upgrade is the repair, add `--set rollout=manual` and then delete the broken pod; see \"Upgrade while a pod is down\" in docs/operate/kubernetes.md" (join ", " $down) (eq (len $down) 1 | ternary "is" "are")) -}}
+  {{- fail (printf "rollout: an upgrade would stop another node while %s %s not ready, and the cluster could lose its majority; wait, or if this upgrade is the fix, add `--set rollout=manual` and then delete the broken pod; see \"Upgrade while a pod is down\" in docs/operate/kubernetes.md" (join ", " $down) (eq (len $down) 1 | ternary "is" "are")) -}}
 {{- end -}}
 {{- end }}
 
@@ -87,7 +87,7 @@ two nodes are missing. Argument: (list $ NODES HAS_STATEFULSET). Pods also run w
 
 {{/*
 Refuses a Secret that lacks an entry, before a running pod is replaced. A Secret that is missing, or that belongs to
-this release through a parent chart, may still be written. Kubernetes then reports the cause in the events of the pod.
+this release through a parent chart, may still be written. Kubernetes then reports the cause in the pod's events.
 */}}
 {{- define "bleepstore.checkSecrets" -}}
 {{- range $name, $keys := include "bleepstore.secretEntries" . | fromYaml -}}
@@ -97,9 +97,9 @@ this release through a parent chart, may still be written. Kubernetes then repor
       {{- $value := dig "data" . "" $secret | b64dec -}}
       {{- $isKeyFile := eq (printf "/secrets/%s/%s" $name .) (include "bleepstore.secretFile" (list $ $.Values.secrets.keyFile)) -}}
       {{- if not $value -}}
-        {{- fail (printf "the Secret %s has no value for %s, and the chart generates none; add it, or correct `secrets` or `users`" $name .) -}}
+        {{- fail (printf "the Secret %s has no value for %s, and the chart does not generate one; add it, or correct `secrets` or `users`" $name .) -}}
       {{- else if and $isKeyFile (not (regexMatch "\\S.{30,}\\S" $value)) -}}
-        {{- fail (printf "the Secret %s: %s must have a line of at least 32 characters" $name .) -}}
+        {{- fail (printf "the Secret %s: %s must contain a line of at least 32 characters" $name .) -}}
       {{- end -}}
     {{- end -}}
   {{- end -}}

@@ -1,21 +1,21 @@
-{{/* The checks of values whose errors need a remedy. values.schema.json checks names and types. */}}
+{{/* Value checks whose errors must explain the fix. values.schema.json checks names and types. */}}
 
 {{- define "bleepstore.checkValues" -}}
 {{- $name := include "bleepstore.name" . -}}
 {{- if not .Values.image.repository -}}
-  {{- fail "image.repository: is required; set it to the name of the image, with its registry and without a tag" -}}
+  {{- fail "image.repository: is required; set it to the image name, including the registry but without a tag" -}}
 {{- end -}}
 {{- if not .Values.existingSecret -}}
-  {{- fail "existingSecret: is required, because the chart generates no keys; create a Secret as in docs/operate/kubernetes.md, and set its name" -}}
+  {{- fail "existingSecret: is required, because the chart does not generate keys; create a Secret as in docs/operate/kubernetes.md, and set its name" -}}
 {{- end -}}
 {{- if eq (int .Values.replicas) 2 -}}
   {{- fail "replicas: a cluster of 2 nodes stops when one fails; set 1, or 3 or more" -}}
 {{- end -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) -}}
-  {{- fail (printf "%s: must begin with a letter, and have at most 52 letters, digits and hyphens; choose another name for the release" $name) -}}
+  {{- fail (printf "%s: must begin with a letter and contain at most 52 letters, digits and hyphens; choose a different release name" $name) -}}
 {{- end -}}
 {{- if has .Values.service.name (list (printf "%s-nodes" $name) (printf "%s-console" $name)) -}}
-  {{- fail (printf "service.name: the chart has another Service %s; choose another name" .Values.service.name) -}}
+  {{- fail (printf "service.name: the chart already has a Service named %s; choose another name" .Values.service.name) -}}
 {{- end -}}
 {{- if and .Values.ingress.console.host (not .Values.console.enabled) -}}
   {{- fail "ingress.console.host: needs console.enabled" -}}
@@ -33,7 +33,7 @@
 {{- range $number, $user := .Values.users -}}
   {{- range prepend ($user.keys | default list) $user -}}
     {{- if or (hasKey . "secret_key") (not .secret) -}}
-      {{- fail (printf "users[%d]: the secret key of %s must be in a Secret; write `secret: {key: KEY}` and no secret_key" $number .access_key) -}}
+      {{- fail (printf "users[%d]: the secret key of %s must be in a Secret; write `secret: {key: KEY}` instead of secret_key" $number .access_key) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
@@ -45,21 +45,21 @@
   {{- fail "persistence.enabled: cannot be false, because each upgrade would then delete all data; remove it" -}}
 {{- end -}}
 {{- if .Values.persistence.existingClaim -}}
-  {{- fail (printf "persistence.existingClaim: is not supported, because another claim would be another store; create the claim with the name data-%s-0" (include "bleepstore.name" .)) -}}
+  {{- fail (printf "persistence.existingClaim: is not supported, because a different claim would be a different store; create the claim with the name data-%s-0" (include "bleepstore.name" .)) -}}
 {{- end -}}
 {{- range .Values.extraVolumeMounts -}}
   {{- if hasPrefix "/data/" (printf "%s/" (clean (printf "/%s" .mountPath))) -}}
-    {{- fail (printf "extraVolumeMounts: %s would hide the data of the store; choose a path outside of /data" .mountPath) -}}
+    {{- fail (printf "extraVolumeMounts: %s would hide the store's data; choose a path outside of /data" .mountPath) -}}
   {{- end -}}
 {{- end -}}
 {{- range .Values.extraVolumes -}}
   {{- if has .name (list "data" "configuration" "secrets" "tmp") -}}
-    {{- fail (printf "extraVolumes: the chart has a volume %s; choose another name" .name) -}}
+    {{- fail (printf "extraVolumes: the chart already has a volume named %s; choose another name" .name) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* Refuses the settings that the chart makes itself, in `config` and in `env`. */}}
+{{/* Refuses the settings that the chart manages itself, in `config` and in `env`. */}}
 {{- define "bleepstore.checkReservedSettings" -}}
 {{- $volume := "the data is always on the volume at /data" -}}
 {{- $fixed := "the Services and probes depend on it" -}}

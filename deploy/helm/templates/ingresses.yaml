@@ -1,6 +1,6 @@
 {{- $name := include "bleepstore.name" . -}}
 {{- $services := dict "s3" (include "bleepstore.serviceName" .) "console" (printf "%s-console" $name) -}}
-{{- /* Otherwise ingress-nginx sends plain HTTP to a port with TLS: "Backend Protocol" in its page "Annotations". */ -}}
+{{- /* Otherwise ingress-nginx sends plain HTTP to a TLS port: see "Backend Protocol" on its "Annotations" page. */ -}}
 {{- $protocol := dict -}}
 {{- if eq (include "bleepstore.scheme" .) "https" -}}
   {{- $protocol = dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS" -}}

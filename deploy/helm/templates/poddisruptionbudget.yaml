@@ -1,4 +1,4 @@
-{{- /* A single server has no budget: it would prevent the drain of its machine. */ -}}
+{{- /* A single server has no budget: it would prevent draining its machine. */ -}}
 {{- if eq (include "bleepstore.mode" .) "cluster" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -7,7 +7,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "bleepstore.labels" . | nindent 4 }}
 spec:
-  # Also in a large cluster: by default a file has two copies.
+  # Even in a large cluster: by default a file has two copies.
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "bleepstore.selector" . | nindent 6 }}

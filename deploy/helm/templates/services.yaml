@@ -12,7 +12,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  {{- /* After `kubectl scale`, each further pod of a single server would be an empty store of its own. */}}
+  {{- /* After `kubectl scale`, each additional pod of a single server would be a separate, empty store. */}}
   selector: {{- include ($isCluster | ternary "bleepstore.selector" "bleepstore.firstPodSelector") . | nindent 4 }}
   ports:
     - {name: s3, port: {{ int .Values.service.port }}, targetPort: s3}
@@ -37,7 +37,7 @@ spec:
     {{- end }}
 {{- if .Values.console.enabled }}
 ---
-# The console of the first node, because each node has its own sessions.
+# The first node's console, because each node has its own sessions.
 apiVersion: v1
 kind: Service
 metadata:

@@ -13,7 +13,7 @@ metadata:
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # No node of a new cluster is ready before three have started. An upgrade still replaces one pod at a time.
+  # No node of a new cluster is ready until three have started. An upgrade still replaces one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: {type: {{ eq (include "bleepstore.rollout" .) "manual" | ternary "OnDelete" "RollingUpdate" }}}
   {{- if eq $mode "cluster" }}
@@ -85,7 +85,7 @@ spec:
             - {name: BLEEPSTORE_SERVER_PORT, value: "9000"}
             - {name: BLEEPSTORE_METADATA_ENGINE, value: {{ eq $mode "cluster" | ternary "raft" "sqlite" }}}
             {{- if eq $mode "cluster" }}
-            # Without its address, a node could not start before the name of the peers resolves.
+            # Without its address, a node could not start until the peers' DNS name resolves.
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: BLEEPSTORE_CLUSTER_BIND_ADDR, value: "{{ .Values.ipv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:9100"}
             - {name: BLEEPSTORE_CLUSTER_DISCOVERY, value: dns}
@@ -113,11 +113,11 @@ spec:
             - {name: log, containerPort: 9101}
             - {name: log-servers, containerPort: 9102}
             {{- end }}
-          # A new node answers only after it has found the others and copied their metadata. It may take a day.
+          # A new node responds only after it has found the others and copied their metadata. It may take a day.
           startupProbe:
             {{- if and (eq $mode "cluster") (ne (toString .Values.waitForFiles) "false") }}
-            # The pod is not ready before it has its files, so Kubernetes does not replace the next one. This probe
-            # ends with its first success, so later repairs do not remove the pod from the Service.
+            # The pod is not ready until it has its files, so Kubernetes does not replace the next one. This probe
+            # stops after its first success, so later repairs do not remove the pod from the Service.
             httpGet: {path: "/_bleepstore/health/ready?files=true", port: s3, scheme: {{ $scheme }}}
             {{- else }}
             httpGet: {path: /_bleepstore/health/live, port: s3, scheme: {{ $scheme }}}
@@ -136,7 +136,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 2
           {{- if eq $mode "cluster" }}
-          # The node answers until the Service has stopped sending new connections to it.
+          # The node keeps serving until the Service has stopped sending new connections to it.
           lifecycle: {preStop: {exec: {command: [sleep, "5"]}}}
           {{- end }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
@@ -167,7 +167,7 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-  # This is immutable. It must have no label or other text that changes with the version of the chart.
+  # This is immutable. It must have no label or other text that changes with the chart version.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

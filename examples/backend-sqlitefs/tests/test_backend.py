@@ -1,4 +1,4 @@
-"""What the kit cannot know: damage in the file, processes that died."""
+"""Cases that the kit does not cover: a damaged file and crashed processes."""
 
 import sqlite3
 import subprocess

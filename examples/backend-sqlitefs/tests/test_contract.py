@@ -1,4 +1,4 @@
-"""The backend keeps the contract, and the manners of plugins: these tests are inherited."""
+"""Runs the inherited tests for storage backends and for plugins."""
 
 from collections.abc import Collection
 from pathlib import Path

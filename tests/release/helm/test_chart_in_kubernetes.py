@@ -123,7 +123,7 @@ def test_single_server_becomes_three_nodes_only_after_it_was_stopped(namespace):
 
 def test_fewer_replicas_are_refused_until_the_node_was_stopped(namespace):
     namespace.upgrade({**MINIMAL, "replicas": 4})
-    assert_refused(namespace, {**MINIMAL, "replicas": 3}, "4 nodes run")
+    assert_refused(namespace, {**MINIMAL, "replicas": 3}, "4 nodes are running")
     namespace.scale(0)
     assert_refused(namespace, {**MINIMAL, "replicas": 3}, f"the claim data-{NAME}-3 would have no node")
     namespace.scale(3)
@@ -158,7 +158,7 @@ def test_missing_secret_is_noted_and_missing_entry_is_refused(namespace):
     namespace.set_secret("store-keys", {**SECRETS["store-keys"], "keyFile": ""})
     assert_refused(namespace, MINIMAL, "the Secret store-keys has no value for keyFile")
     namespace.set_secret("store-keys", {**SECRETS["store-keys"], "keyFile": "a" * 31 + "\n"})
-    assert_refused(namespace, MINIMAL, "keyFile must have a line of at least 32 characters")
+    assert_refused(namespace, MINIMAL, "keyFile must contain a line of at least 32 characters")
 
 
 def test_statefulset_of_another_origin_is_not_replaced(namespace):

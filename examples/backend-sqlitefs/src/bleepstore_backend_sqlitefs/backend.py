@@ -37,7 +37,7 @@ class SqliteFsBackend(StorageBackend):
     # --- the store --------------------------------------------------------------------------------------
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
-        """Open the file, and store or compare the id of the store."""
+        """Open the file, and write or verify the store id."""
         await self.database.run(str(self.path), self._start, store_id, fresh)
 
     def _start(self, store_id: str, fresh: bool) -> None:
@@ -83,10 +83,10 @@ class SqliteFsBackend(StorageBackend):
             )
             connection.execute("DELETE FROM blobs WHERE name = ?", (name,))
 
-    # --- unfinished writes of ended processes -----------------------------------------------------------
+    # --- unfinished writes of dead processes ------------------------------------------------------------
 
     async def abandoned(self) -> Iterable[str]:
-        """Names that ended processes were writing."""
+        """Names that dead processes were writing."""
         return await self.database.run("abandoned", self._abandoned)
 
     def _abandoned(self) -> list[str]:

@@ -2,7 +2,7 @@
 
 ::
 
-    store     the id of the store
+    store     the store id
     blobs     a row for each blob, with its state: 0 being written, 1 published, 2 settled
     pieces    the data of blobs: PIECE bytes in each row except the last, with their CRC-32
     aside     blobs that scrub moved to quarantine or trash, with their new names
@@ -49,7 +49,7 @@ _KINDS = {
 
 @contextmanager
 def faults(what: str) -> Iterator[None]:
-    """Turn errors of SQLite and the operating system into errors of the contract."""
+    """Convert SQLite and OS errors to the storage contract's exceptions."""
     try:
         yield
     except sqlite3.Error as error:
@@ -93,7 +93,7 @@ class Database:
         self.connection.executescript(_TABLES)
 
     def close(self) -> None:
-        """Wait for running work and close the file. Can be repeated. Do not call it in the thread."""
+        """Wait for running work and close the file. Idempotent. Do not call it in the thread."""
         self._thread.shutdown()
         if hasattr(self, "connection"):
             self.connection.close()

@@ -21,7 +21,7 @@ class SqliteFsSettings:
 def default_path(directory: Path | None) -> Path:
     """The file in the data directory.
 
-    Before plugin API 2.6 it was always below the current folder, where a store that has it there keeps it.
+    Before plugin API 2.6 it was always under the working directory. A store that has it there keeps it.
     """
     earlier = Path("bleepstore-data/blobs.db")
     if directory is None:

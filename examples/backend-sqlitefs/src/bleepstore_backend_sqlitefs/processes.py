@@ -1,6 +1,6 @@
-"""Detects processes that have ended. Each process locks its own file next to the database.
+"""Detects processes that have exited. Each process locks its own file next to the database.
 
-The system releases the lock when the process ends, even after a crash.
+The system releases the lock when the process exits, even after a crash.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Processes:
             self._lock = None
 
     def is_dead(self, name: str) -> bool:
-        """Whether the process with this name has ended, because its lock is free."""
+        """Whether the process with this name has exited, that is, its lock is free."""
         if name == self.name:
             return False
         try:
@@ -45,7 +45,7 @@ class Processes:
         return True
 
     def bury(self) -> None:
-        """Remove the files of ended processes."""
+        """Remove the files of dead processes."""
         for file in self._folder.iterdir():
             if self.is_dead(file.name):
                 file.unlink(missing_ok=True)

@@ -31,7 +31,7 @@ class SqliteFsStaged(StagedBlob):
             await self._database.run(self.name, self._store, PIECE)
 
     def _store(self, least: int) -> None:
-        """Write pieces of at least ``least`` bytes. Runs in the thread of the database."""
+        """Write pieces of at least ``least`` bytes. Runs in the database thread."""
         whole = memoryview(bytes(self._rest))
         at = 0
         with self._database.transaction() as connection:
@@ -62,7 +62,7 @@ class SqliteFsStaged(StagedBlob):
                 raise BackendFailed(f"{self.name}: the blob was removed during the write")
 
     async def settle(self) -> None:
-        """End the tracking of the write, because the metadata names the blob."""
+        """Stop tracking the write, because the metadata refers to the blob."""
         with contextlib.suppress(StorageFault):
             await self._database.run(self.name, self._settle)
 
