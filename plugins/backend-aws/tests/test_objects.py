@@ -80,7 +80,7 @@ async def test_object_written_after_its_row_is_not_read_for_it(
     blob, now = await staged.publish(expect=""), int(time.time() * 1000)
     assert await read(replace(blob, modified=now)) == data
     earlier = replace(blob, modified=now - 60_000)
-    with pytest.raises(TokenMismatch, match="has written again"):
+    with pytest.raises(TokenMismatch, match="has rewritten it"):
         await read(earlier)
     found = await storage.stat(blob.name)
     assert found is not None
@@ -91,7 +91,7 @@ async def test_object_written_after_its_row_is_not_read_for_it(
     if not storage.honoured.copy:  # moto
         return
     copy = await storage.stage_copy("c" * 32, earlier, replace(TARGET, key="copy"))
-    with pytest.raises(BlobMissing, match="has written again"):
+    with pytest.raises(BlobMissing, match="has rewritten it"):
         await copy.seal()
     await copy.discard()
 

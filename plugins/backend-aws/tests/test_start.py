@@ -77,7 +77,7 @@ async def test_an_upstream_without_a_precondition_is_refused_by_name(
     act = ignored if how == "ignored" else refused(501, "NotImplemented")
     faults.arm(act, times=2, target="probes", **like)
     storage = make(endpoint_url=faults.endpoint)
-    with pytest.raises(BackendFailed, match=f"preconditions of {operation}:"):
+    with pytest.raises(BackendFailed, match=f"preconditions on {operation}:"):
         await storage.start(STORE, fresh=True)
     await storage.stop()
 

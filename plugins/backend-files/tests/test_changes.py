@@ -151,7 +151,7 @@ async def test_reader_that_is_closed_early_closes_its_file(share):
 async def test_file_and_folder_of_one_name_never_replace_each_other(share):
     share.write("file"), share.write("folder/k"), (share.bucket / "empty").mkdir()
     for key in ("file/k", "file/", "folder"):
-        with pytest.raises(Unsupported, match="can be only one thing"):
+        with pytest.raises(Unsupported, match="name is already taken"):
             await share.put(key)
     assert share.names() == ["empty", "file", "folder", "folder/k"]
 
@@ -213,7 +213,7 @@ async def test_bucket_with_only_empty_folders_and_drafts_is_removed(share):
 async def test_bucket_with_a_file_keeps_everything(share, name):
     share.write(f".bleepstore-tmp/{'b' * 32}/{'c' * 32}"), share.write(name), (share.bucket / "z").mkdir()
     before = share.names()
-    with pytest.raises(Unsupported, match=f"still has b/{name}"):
+    with pytest.raises(Unsupported, match=f"still contains b/{name}"):
         await share.backend.delete_bucket("b")
     assert share.names() == before
 

@@ -48,7 +48,7 @@ async def test_excluded_file_is_not_found_read_replaced_or_deleted(share, key):
     with pytest.raises(Unsupported, match=r"storage\.files\.exclude"):
         await share.put(key)
     await backend.delete(blob.name, token=blob.token)
-    with pytest.raises(Unsupported, match=r"still has 1 excluded name: |folder itself"):
+    with pytest.raises(Unsupported, match=r"still contains 1 excluded name: |folder itself"):
         await backend.delete_bucket("b")
     await share.start(exclude=("!.zfs",))
     assert (await share.read(blob), share.names()) == (b"kept", names)

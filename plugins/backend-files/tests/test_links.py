@@ -44,14 +44,14 @@ async def test_folder_of_drafts_that_is_a_link_refuses_writes(share):
     with pytest.raises(Unsupported, match=r"\.bleepstore-tmp is a symbolic link"):
         await share.put("k")
     await share.backend.abandoned()
-    with pytest.raises(Unsupported, match="still has"):
+    with pytest.raises(Unsupported, match="still contains"):
         await share.backend.delete_bucket("b")
     assert (share.outside / "k").exists()
 
 
 async def test_draft_that_became_a_link_is_not_published(share):
     (share.outside / "k").write_bytes(b"secret")
-    with pytest.raises(Unavailable, match="changed the draft"):  # noqa: PT012 - it discards
+    with pytest.raises(Unavailable, match="changed the temporary file"):  # noqa: PT012 - it discards
         async with share.sealed("k") as staged:
             (draft,) = (share.bucket / ".bleepstore-tmp").iterdir()
             draft.unlink()

@@ -80,7 +80,7 @@ async def test_start_needs_the_mark_of_this_store(share, mount):
     with pytest.raises(StoreMismatch, match="is served by the store store"):
         await share.start("another", fresh=True)
     mount(share.root)()
-    with pytest.raises(StoreMismatch, match="has no mark of this store"):
+    with pytest.raises(StoreMismatch, match="has no marker for this store"):
         await share.start()
     assert not list(share.root.iterdir())
 

@@ -115,7 +115,7 @@ async def test_scan_names_what_it_skips_and_changes_nothing(share):
     assert [entry for entry in found if isinstance(entry, str)] == ["b", "good/file"]
     skipped = {entry.path: entry.cause for entry in found if not isinstance(entry, str)}
     assert skipped == {
-        "top": "it is in no bucket: move it into a folder, or use --as-bucket",
+        "top": "it is not in a bucket: move it into a folder, or use --as-bucket",
         "b/.bleepstore-other": ".bleepstore-... is a reserved name",
         f"b/{ESCAPED}/plain": "no key has this escaped name",
         "b/link": "it is a symbolic link",
@@ -129,7 +129,7 @@ async def test_name_that_is_not_utf8_is_skipped_and_keeps_its_bucket(share):
     except OSError:
         pytest.skip("the temporary folder does not support names that are not UTF-8")
     assert await share.scan() == [("unusable", r"b/caf\xe9", "the name is not UTF-8")]
-    with pytest.raises(Unsupported, match=r"still has b/caf\\xe9"):
+    with pytest.raises(Unsupported, match=r"still contains b/caf\\xe9"):
         await share.backend.delete_bucket("b")
 
 

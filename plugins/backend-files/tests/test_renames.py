@@ -77,7 +77,7 @@ async def test_only_an_empty_folder_gives_way(share):
     share.write("a/other")
     (share.bucket / "empty/deep").mkdir(parents=True)
     for key in ("a", "a/other/new"):
-        with pytest.raises(Unsupported, match="a name can be only one thing"):
+        with pytest.raises(Unsupported, match="the name is already taken"):
             await rename(share, "a/old", key)
     await rename(share, "a/old", "empty")
     assert share.names() == ["a", "a/other", "empty"]

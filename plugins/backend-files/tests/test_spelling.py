@@ -35,7 +35,7 @@ async def test_other_spelling_does_not_read_overwrite_or_delete(share, name):
     blob = await share.put("a/é")
     bucket, _, key = name.partition("/")
     assert await share.backend.stat(name) is None
-    with pytest.raises(Unsupported, match="another spelling"):
+    with pytest.raises(Unsupported, match="a different spelling"):
         await share.put(key, b"other", bucket=bucket)
     await share.backend.delete(name, token=blob.token)
     assert await share.read(blob) == b"ours"
@@ -47,7 +47,7 @@ async def test_other_spelling_of_a_bucket_is_not_found_created_or_removed(share)
     (share.root / "Photos/k").touch()
     assert not await share.backend.has_bucket("photos")
     assert await share.scan("photos") == []
-    with pytest.raises(Unsupported, match="another spelling"):
+    with pytest.raises(Unsupported, match="a different spelling"):
         await share.backend.create_bucket("photos")
 
 
@@ -75,7 +75,7 @@ async def test_excluded_name_is_excluded_in_each_spelling(share):
 @pytest.mark.parametrize(("old", "new"), [("photo", "Photo"), ("a/photo", "A/photo")])
 async def test_rename_changes_only_the_case(share, old, new):
     await share.put("other")
-    with pytest.raises(Unsupported, match="another spelling"):
+    with pytest.raises(Unsupported, match="a different spelling"):
         await share.backend.rename(await share.put(old), "b/OTHER", expect="")
     await share.backend.rename(await share.blob(old), f"b/{new}", expect="")
     assert await share.scan() == [new, "other"]

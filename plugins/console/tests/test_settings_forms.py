@@ -201,7 +201,7 @@ def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_
     assert s3.get_bucket_logging(Bucket=bucket)["LoggingEnabled"] == log | {"TargetPrefix": "b/"}
     assert "<strong>Off</strong>" in tabs.send("access-log", do="off")
     user = Tabs(sign_in_with({"*BucketLogging": bucket}), bucket)
-    assert "needs your right s3:PutObject" in user.send("access-log", 400, do="save", target=other)
+    assert "requires you to have s3:PutObject" in user.send("access-log", 400, do="save", target=other)
 
 
 @pytest.mark.full
@@ -243,7 +243,7 @@ def test_tabs_follow_the_configuration(tmp_path, sign_in, server):
         assert re.findall('<option value="([^"]+)"', page) == ["office"]
         assert {"Inventory", "Access log"}.isdisjoint(titles(page))
         failed = tabs.send("replication", 400, do="add", target="office", versioning="on")
-        assert "target office has none. Turned versioning on in photos." in failed
+        assert "target office has no such bucket. Turned versioning on in photos." in failed
         assert "no root key" not in tabs.open("encryption")
         tabs.open("website")
         assert f'href="http://www.example:{second.port}/"' in tabs.send("website", index="index.html")

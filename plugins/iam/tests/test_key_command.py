@@ -115,7 +115,7 @@ def test_refusal_leaves_existing_users_unchanged(run, connect, name):
     before = listed(run, name)
     for action, user in (("add", name), ("add", f"{name}-2"), ("key", name)):
         assert "EntityAlreadyExists" in run(action, user, "--access-key", name, stdin=b"another-secret")[2]
-    assert "--expires is for a new key" in run("key", name, "--disable", name, "--expires", "1d")[2]
+    assert "--expires applies only to a new key" in run("key", name, "--disable", name, "--expires", "1d")[2]
     assert listed(run, name) == before
     assert signs(connect, name)
 
@@ -136,13 +136,13 @@ def test_json_has_the_keys(run, server, connect, name):
 
 
 def test_missing_rights_and_missing_bucket_are_noted(run, name, bucket):
-    assert "has no rights" in run("add", name)[2]
+    assert "has no permissions" in run("add", name)[2]
     code, _, error = run("add", f"{name}-2", "--rights", f"admin:{bucket}/*,read-only:{name}/raw/")
     assert code == 0
     assert f"the bucket {name} does not exist" in error
     assert f"{bucket}/*: * is part of the folder's name" in error
     assert f"the bucket {bucket}" not in error
-    assert "has no rights" not in error
+    assert "has no permissions" not in error
 
 
 @pytest.mark.full
@@ -195,7 +195,7 @@ def test_key_has_the_policy_of_a_file(run, connect, name, bucket, tmp_path):
     run("add", name, "--rights", "read-write")
     file, document = tmp_path / "policy.json", policy(allow("s3:GetObject", f"{bucket}/a"))
     file.write_text("{")
-    assert "policy.json is not a policy in JSON" in run("key", name, "--policy", str(file))[2]
+    assert "policy.json is not a valid JSON policy" in run("key", name, "--policy", str(file))[2]
     file.write_text(f"\r\n{document}\r\n", "utf-16")
     pair = pair_in(run("key", name, "--policy", str(file))[1])
     assert outcome(connect("s3", pair).get_object, Bucket=bucket, Key="private/b") == "403 AccessDenied"

@@ -15,7 +15,7 @@ def test_session_has_only_its_rights(run, connect, bucket):
     folders = ",".join(f"read-write:{bucket}/{folder}/" for folder in ("private", *"bcdefgh"))
     code, output, error = run("session", "--rights", f"{folders},write-only:{bucket}/in")
     assert code == 0
-    assert "has limited rights" in error
+    assert "has limited permissions" in error
     session = connect("s3", pair_in(output))
     for folder in ("private", "h"):
         session.put_object(Bucket=bucket, Key=f"{folder}/new", Body=b"")
@@ -57,8 +57,8 @@ def test_user_gets_its_own_session(run, connect, new_user, bucket, monkeypatch):
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
-        (["alice"], "for a session of alice, set BLEEPSTORE_AUTH_ACCESS_KEY"),
-        (["--for", "5m"], "a session lasts 15m to 7d"),
+        (["alice"], "to create a session for alice, set BLEEPSTORE_AUTH_ACCESS_KEY"),
+        (["--for", "5m"], "a session must last from 15m to 7d"),
         (["--for", "2"], "is not a duration"),
         (["--rights", ""], "expected one of"),
         (["--rights", "read-only:"], "expected one of"),

@@ -161,7 +161,7 @@ def test_white_space_of_a_policy_does_not_count(connect, bucket):
 @pytest.mark.parametrize(
     ("parameters", "error"),
     [
-        ({"Policy": policy_of_length(2049)}, "PackedPolicyTooLarge.*has 2049 characters.*at most 2048"),
+        ({"Policy": policy_of_length(2049)}, "PackedPolicyTooLarge.*has 2049 characters.*the limit is 2048"),
         ({"Policy": policy_of_length(100_000)}, "PackedPolicyTooLarge.*has 100000 characters"),
         (
             {"Policy": policy_of_length(2048, CHINESE)},

@@ -44,7 +44,7 @@ async def test_node_with_different_metadata_stops_and_reports_it(
     await two.put(bucket, "k")
     await two.engine.check()
     await odd.close()
-    with pytest.raises(MetadataFailed, match="copies the metadata of another node"):
+    with pytest.raises(MetadataFailed, match="copies the metadata from another node"):
         await odd.open()
 
 
@@ -77,7 +77,7 @@ async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
         await async_wait_for(lambda engine=store.engine: engine.recovery.reason)
         (problem,) = stop_problems(store.engine._writer, store.engine.recovery)
         assert (problem.kind, "cluster restart-log" in problem.remedy) == ("metadata-diverged", True)
-        with pytest.raises(MetadataBusy, match="no majority of them has the same"):
+        with pytest.raises(MetadataBusy, match="no majority agrees"):
             await store.make_bucket()
 
 
@@ -120,7 +120,7 @@ async def test_node_with_wrong_clock_refuses_writes_until_it_is_correct(
     difference = 0
     await async_wait_for(lambda: not chosen.engine._writer.service.is_out)
     await chosen.put(bucket, "k")
-    assert [record.levelname for record in caplog.records if "the clock of this node" in record.message] == [
+    assert [record.levelname for record in caplog.records if "this node's clock" in record.message] == [
         "ERROR",
         "WARNING",
     ]

@@ -217,7 +217,7 @@ async def test_entry_that_cannot_be_applied_stops_the_node(
     bucket = await store.make_bucket()
     memory_log.append(b"of a newer version")
     await async_wait_for(lambda: store.engine._writer.has_failed)
-    with pytest.raises(MetadataBusy, match="cannot follow the cluster's log"):
+    with pytest.raises(MetadataBusy, match="cannot follow the Raft log"):
         await store.put(bucket, "k")
     assert f"entry {len(memory_log.entries)} of the log" in caplog.text
     assert await store.engine.bucket("bucket") == bucket

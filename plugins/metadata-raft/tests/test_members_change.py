@@ -70,7 +70,7 @@ def test_new_node_with_a_single_peer_replaces_dead_node(make: Callable[..., Node
     new = make(4, launch=False, node_id="node-4")
     assert "removed\nnode-4: can join" in join(new, "--replace", "node-3")
     new.start()
-    assert "there is a store already" in join(new)
+    assert "a store already exists" in join(new)
     # The log moves from the dead node to the new one, and the dead one no longer counts for a majority.
     keepers = {"node-1", "node-2", "node-4"}
     wait_for(

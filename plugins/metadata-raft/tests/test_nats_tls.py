@@ -109,7 +109,7 @@ async def test_announced_name_that_does_not_resolve_is_logged(tmp_path, monkeypa
     async with serving(tmp_path / "log", tls) as port:
         for is_logged in (False, True):
             await routes.translate([f"127.0.0.1:{port + 1}"])
-            assert ("has the name localhost, which this node cannot resolve" in caplog.text) == is_logged
+            assert ("contains the name localhost, which this node cannot resolve" in caplog.text) == is_logged
             assert routes.unresolved_names == (["localhost"] if is_logged else [])
 
 

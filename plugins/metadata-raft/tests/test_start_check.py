@@ -59,10 +59,10 @@ async def test_node_with_wrong_secret_does_not_stop_others(caplog: pytest.LogCap
 
 async def test_copied_disk_is_found_at_address_known_only_to_members() -> None:
     await check("a", a=node("a", "a", "old"), old=node("me", disk="another"))
-    with pytest.raises(MetadataFailed, match="runs at old:1 with a copy of this node's disk"):
+    with pytest.raises(MetadataFailed, match="is running at old:1 with a copy of this node's disk"):
         await check("a", a=node("a", "a", "old"), old=node("me", disk="disk"))
 
 
 async def test_copied_disk_is_found_at_the_same_address() -> None:
-    with pytest.raises(MetadataFailed, match="runs at me:1 with a copy"):
+    with pytest.raises(MetadataFailed, match="is running at me:1 with a copy"):
         await check("", me=node("me", disk="disk"))

@@ -47,7 +47,7 @@ def test_policy_without_statements_denies_everything(policy: dict[str, Any], cur
         ({"Statment": []}, "Unknown field Statment"),
         ({"Version": "2008"}, 'must have "Version"'),
         ({"Statement": [{}]}, "Invalid effect"),
-        ({"Id": reduce(lambda inner, _: [inner], range(2000), [""])}, "too many levels"),
+        ({"Id": reduce(lambda inner, _: [inner], range(2000), [""])}, "nested too deeply"),
         ({"Id": "a" * 30_000}, "larger than 20 KB"),
     ],
 )

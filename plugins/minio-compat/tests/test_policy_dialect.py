@@ -117,7 +117,7 @@ def test_policy_changed_by_iam_is_shown_as_stored() -> None:
         ('{"Statement": [],}', "trailing comma"),
         ("[]", "must be a JSON object"),
         (" " * 30_000, "larger than 20 KB"),
-        ('{"Id": ' + "[" * 20 + "]" * 20 + "}", "too many levels"),
+        ('{"Id": ' + "[" * 20 + "]" * 20 + "}", "nested too deeply"),
         (policy(READ | {"Action": "s3:[a]*"}), "no action s3:[a]*"),
         (policy(), "Missing required field Statement"),
         (policy(READ | {"Action": [], "NotAction": []}), "Missing required field Action"),

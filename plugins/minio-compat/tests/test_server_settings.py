@@ -65,10 +65,10 @@ def test_options_are_read_in_all_forms_and_positions(arguments: str) -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ("/data{1...4}", "several drives .* docs/from-minio/compose.md"),
-        ("one --quiet two", "several drives .*bleepstore disks add.* docs/from-minio/compose.md"),
-        ("http://node{1...4}/data", "drives on hosts .* docs/from-minio/compose.md"),
-        ("--ftp address=:8021", "name the data directory"),
+        ("/data{1...4}", "multiple drives .* docs/from-minio/compose.md"),
+        ("one --quiet two", "multiple drives .*bleepstore disks add.* docs/from-minio/compose.md"),
+        ("http://node{1...4}/data", "remote drives .* docs/from-minio/compose.md"),
+        ("--ftp address=:8021", "specify the data directory"),
         ("data --address", "--address: needs a value"),
         ("data --address 9000", "expected HOST:PORT or :PORT, found '9000'"),
         ("data --address :65536", "expected HOST:PORT"),
@@ -115,12 +115,12 @@ def test_secrets_of_minios_image_apply_only_as_a_pair() -> None:
     ("environ", "message"),
     [
         ({}, "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"),
-        ({"MINIO_ROOT_USER_FILE": "absent"}, "the file of MINIO_ROOT_USER_FILE is missing"),
+        ({"MINIO_ROOT_USER_FILE": "absent"}, "the file for MINIO_ROOT_USER_FILE is missing"),
         ({"MINIO_ROOT_USER": "root", **OLDER}, "MINIO_ROOT_PASSWORD: .*must not be empty"),
         ({"MINIO_SECRET_KEY": "older-secret"}, "MINIO_ACCESS_KEY: .*must not be empty"),
         ({**ROOT, "MINIO_ROOT_USER_FILE": "secrets"}, "MINIO_ROOT_USER_FILE: secrets: Is a directory"),
         ({**ROOT, "MINIO_CONFIG_ENV_FILE": "password"}, "FILE: .*password: line 1: expected NAME=VALUE$"),
-        ({**ROOT, "MINIO_VOLUMES": "one two"}, "MINIO_VOLUMES: several drives"),
+        ({**ROOT, "MINIO_VOLUMES": "one two"}, "MINIO_VOLUMES: multiple drives"),
     ],
 )
 def test_invalid_variables_are_refused_by_name(environ: dict[str, str], message: str) -> None:

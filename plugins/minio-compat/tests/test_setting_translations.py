@@ -38,7 +38,7 @@ def test_policy_keeps_its_id_and_loses_statements_for_users():
     statements = [public | {"Resource": []}, public | {"Principal": {"AWS": ["alice"]}}]
     document, (difference,) = translate("policy", json.dumps({"ID": "site", "Statement": statements}))
     assert json.loads(document) == {"Version": "2012-10-17", "Id": "site", "Statement": [public]}
-    assert "statement 2 for alice is left out" in difference
+    assert "statement 2 for alice is omitted" in difference
 
 
 def test_lifecycle_rules_keep_their_prefix_and_the_actions_of_s3():
@@ -47,7 +47,7 @@ def test_lifecycle_rules_keep_their_prefix_and_the_actions_of_s3():
     rules = f"<Rule><Filter></Filter><Prefix>a&#13;</Prefix>{days}</Rule><Rule><ID>b</ID>{markers}</Rule>"
     document, (difference,) = translate("lifecycle", f"<L>{rules}<ExpiryUpdatedAt>1</ExpiryUpdatedAt></L>")
     assert document.decode() == f"<L><Rule><Filter><Prefix>a&#13;</Prefix></Filter>{days}</Rule></L>"
-    assert difference.startswith("rule b: DelMarkerExpiration is left out")
+    assert difference.startswith("rule b: DelMarkerExpiration is omitted")
 
 
 @pytest.mark.parametrize("document", ["<a", "[1]", '<?xml version="1.0" encoding="x"?><a/>'])

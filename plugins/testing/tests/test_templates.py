@@ -56,7 +56,7 @@ def test_new_plugin_passes_format_lint_and_type_checks(folder, kind, name):
 )  # fmt: skip
 def test_invalid_plugin_name_is_refused(folder, capsys, name):
     assert main(["plugin", "new", "backend", name, "made"]) == 2
-    assert "a backend's name has a-z" in capsys.readouterr().err
+    assert "a backend name must begin with a letter" in capsys.readouterr().err
     assert list(folder.iterdir()) == []
 
 
@@ -74,7 +74,7 @@ def test_name_of_another_plugin_is_refused(folder, capsys, monkeypatch, installe
 
 @pytest.mark.parametrize(
     ("name", "reason"),
-    [("import", "is a keyword of Python"), ("backend", "storage.backend is already a setting")],
+    [("import", "is a Python keyword"), ("backend", "storage.backend is already a setting")],
 )
 def test_name_of_an_installed_package_is_refused(folder, capsys, name, reason):
     assert main(["plugin", "new", "backend", name]) == 2
@@ -87,7 +87,7 @@ def test_nonempty_folder_is_refused_and_unchanged(folder, capsys):
     place.mkdir()
     (place / "file").write_text("mine")
     assert main(["plugin", "new", "backend", "shelf", "made"]) == 2
-    assert capsys.readouterr().err == "bleepstore: made: already exists: give the name of a new folder\n"
+    assert capsys.readouterr().err == "bleepstore: made: already exists: choose a new folder\n"
     assert files(folder) == {"made/file": "mine"}
 
 
@@ -101,7 +101,7 @@ def test_folder_with_only_desktop_files_is_used(folder):
 def test_existing_file_is_refused_and_unchanged(folder, capsys):
     (folder / "made").write_text("mine")
     assert main(["plugin", "new", "backend", "shelf", "made"]) == 2
-    assert capsys.readouterr().err == "bleepstore: made: already exists: give the name of a new folder\n"
+    assert capsys.readouterr().err == "bleepstore: made: already exists: choose a new folder\n"
     assert main(["plugin", "new", "backend", "shelf", "made/inside"]) == 2
     assert capsys.readouterr().err.startswith("bleepstore: made/inside: ")
     assert files(folder) == {"made": "mine"}

@@ -81,7 +81,7 @@ def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, buc
         [
             f"not copied {bucket}: older versions: --replica imports them",
             f"not copied {bucket}: versioning, CORS, lifecycle, policy: --settings copies them",
-            f"not copied {bucket}: ACL: set them again, with the accounts and targets of this server",
+            f"not copied {bucket}: ACL: set them again using this server's accounts and targets",
             "1 object, 0.0 MiB read, 1 imported: 6 not copied",
         ],
     )
@@ -103,7 +103,7 @@ def test_settings_are_copied_once_and_the_policy_gets_the_new_name(run, place):
 def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucket):
     run("--settings")
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, Sid="New"))
-    assert "policy: the bucket here has its own: --settings --overwrite" in run("--settings").out
+    assert "policy: the destination bucket has its own: --settings --overwrite" in run("--settings").out
     assert b"New" not in documents(place, bucket)["policy"]
     assert f"set {bucket}: policy" in run("--settings", "--overwrite").out
     assert b"New" in documents(place, bucket)["policy"]
@@ -121,7 +121,7 @@ def test_root_key_does_not_count_as_default_encryption_of_the_bucket(run, place,
     assert b"aws:kms" in documents(place, bucket)["encryption"]
     assert place.row(bucket, "key").properties.attributes.encryption.algorithm == "aws:kms"
     set_default(SSEAlgorithm="AES256")
-    assert "encryption: the bucket here has its own" in run("--settings").out
+    assert "encryption: the destination bucket has its own" in run("--settings").out
 
 
 @pytest.mark.full
@@ -154,9 +154,12 @@ def test_settings_that_the_keys_may_not_read_are_named(run, s3, bucket):
         "Resource": f"arn:aws:s3:::{bucket}",
     }
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
-    assert f"not copied {bucket}: CORS: not known whether they are set" in run().out
+    assert f"not copied {bucket}: CORS: cannot tell whether they are set" in run().out
     ran = run("--settings")
-    assert (ran.code, f"unreadable {bucket}: CORS: the keys may not read them" in ran.out) == (1, True)
+    assert (
+        ran.code,
+        f"unreadable {bucket}: CORS: the credentials are not allowed to read them" in ran.out,
+    ) == (1, True)
 
 
 @pytest.mark.full
@@ -165,7 +168,7 @@ def test_keys_without_the_right_for_the_default_class_still_import(run, s3, buck
     denial = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": resource}
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
     ran = run("--settings")
-    assert (ran.code, f"not copied {bucket}: default storage class: not known" in ran.out) == (0, True)
+    assert (ran.code, f"not copied {bucket}: default storage class: cannot tell" in ran.out) == (0, True)
 
 
 def test_dry_run_needs_no_store_and_creates_none(run, place, bucket):

@@ -211,7 +211,7 @@ def test_export_keeps_existing_files_without_overwrite(full, tmp_path):
     ran = full.run("export", out, "--bucket", "music")
     assert (ran.code, ran.lines[0]) == (
         1,
-        "differs music/song: the destination has another object with this key: --overwrite replaces it",
+        "differs music/song: the destination has a different object with this key: --overwrite replaces it",
     )
     assert (out / "music/song").read_bytes() == b"mine"
     assert full.run("export", out, "--bucket", "music", "--overwrite").code == 0

@@ -101,7 +101,7 @@ def test_changed_file_is_imported_only_with_overwrite(place, tree):
     ran = place.run("import", tree)
     assert (ran.code, ran.lines[0]) == (
         1,
-        "changed music/song: the store has another object with this key: --overwrite replaces it",
+        "changed music/song: the store has a different object with this key: --overwrite replaces it",
     )
     assert place.data("music", "song") == b"la"
     assert place.run("import", tree, "--overwrite").code == 0
@@ -231,16 +231,16 @@ def test_data_directories_are_neither_sources_nor_destinations(make_place, tree,
     place.run("import", tree)
     other = make_place("other", backend="local")
     ran = other.run("import", place.folder)
-    assert (ran.code, "is a data directory of BleepStore" in ran.err) == (2, True)
+    assert (ran.code, "is a BleepStore data directory" in ran.err) == (2, True)
     ran = place.run("export", place.folder)
-    assert (ran.code, "is a data directory of BleepStore" in ran.err) == (2, True)
+    assert (ran.code, "is a BleepStore data directory" in ran.err) == (2, True)
     (tree / "old-store").mkdir()
     shutil.copy(place.folder / "metadata.db", tree / "old-store")
     (tree / "old-bucket").mkdir()
     for name in ("metadata.db", "store-id"):
         (tree / "old-bucket" / name).write_bytes(b"an object")
     ran = other.run("import", tree)
-    assert "unusable old-store: skipped, as this is a data directory of BleepStore" in ran.lines
+    assert "unusable old-store: skipped because this is a BleepStore data directory" in ran.lines
     assert other.keys("old-store") == []
     assert other.keys("old-bucket") == ["metadata.db", "store-id"]
 

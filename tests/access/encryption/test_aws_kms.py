@@ -137,7 +137,7 @@ async def test_denied_key_is_unknown_only_in_describe(kms, service, provider):
 async def test_call_without_answer_ends_at_timeout(service):
     service.arm(silent, times=2)
     provider = provider_of(service, timeout=50)
-    with pytest.raises(KeyUnavailable, match="takes too long"):
+    with pytest.raises(KeyUnavailable, match="timed out"):
         await provider.describe("alias/key")
     provider._threads.shutdown()  # the call must end before the proxy does
     await provider.close()
@@ -171,7 +171,7 @@ def test_server_with_local_disk_uses_keys_and_recovers_from_outage(start, kms, s
                 server.read("vault", name)
         assert "UnrecognizedClientException" in wait_for_problem(server, "key-provider")["text"]
     assert (
-        len(server.log_lines("or written: encryption.aws: AWS KMS answers UnrecognizedClientException")) == 1
+        len(server.log_lines("or written: encryption.aws: AWS KMS returned UnrecognizedClientException")) == 1
     )
     wait_until_resolved(server)
     for name in ("s3", "id", "alias", "arn"):

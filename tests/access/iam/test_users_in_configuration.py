@@ -279,4 +279,4 @@ def test_commands_sign_with_a_configured_key_and_say_that_it_returns(store, run,
     assert store.put(pair_in(run("session")[1])) == ""
     for arguments in (("key", "app", "--remove", "spare"), ("remove", "web")):
         code, _, error = run(*arguments)
-        assert (code, "the next start creates it again" in error) == (0, True)
+        assert (code, "the server will recreate it at the next startup" in error) == (0, True)

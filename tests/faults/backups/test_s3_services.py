@@ -155,7 +155,7 @@ def test_private_authority_and_demanded_encryption_are_settings(store, tmp_path,
         section = store.section["aws"] = {"endpoint_url": server.url, "attempts": 1}
         assert "set backup.aws.ca_file" in store.back_up(status=2)
         section["ca_file"] = str(store.key)
-        assert f"backup.aws: ca_file: {store.key}: has no certificate" in store.back_up(status=2)
+        assert f"backup.aws: ca_file: {store.key}: contains no PEM certificate" in store.back_up(status=2)
         section["ca_file"] = str(authority.ca)
         assert "HTTP 403 AccessDenied" in store.back_up(status=2)
         section |= own

@@ -179,7 +179,7 @@ def test_due_rules_are_named_and_can_be_paused(new_server):
     assert "BLEEPSTORE_LIFECYCLE_PAUSED=true" in output
     new.environ = {"BLEEPSTORE_LIFECYCLE_PAUSED": "true"}
     wait_for_problem(new.start(), "lifecycle-paused")
-    assert "paused by the setting" in command(new, "admin", "tasks")
+    assert "paused by the lifecycle.paused setting" in command(new, "admin", "tasks")
     assert "past" in command(new, "lifecycle", bucket)
     assert count(new, bucket) == 3
     new.environ = {}

@@ -48,7 +48,7 @@ def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
         kept,
     ]
     assert f"job {cancelled}: Cancelled" in batch(server, "cancel", cancelled)
-    assert f"Ready\nit waits and is retried: {REFUSAL[2]}" in batch(server, "show", kept)
+    assert f"Ready\nit will be retried: {REFUSAL[2]}" in batch(server, "show", kept)
     assert server.tags(kept_bucket, "key") == {}
 
     server.restart(plugins=ENABLED)

@@ -72,7 +72,7 @@ def test_failed_add_user_leaves_no_user(scene):
 @pytest.mark.ci
 def test_add_user_refuses_name_that_differs_only_in_case(scene):
     user = scene.user()
-    assert "differ only in case" in admin_error(scene.root.user_add, user.user.upper(), "long-enough")
+    assert "case-insensitive" in admin_error(scene.root.user_add, user.user.upper(), "long-enough")
     assert scene.read(user) == ALLOWED
 
 

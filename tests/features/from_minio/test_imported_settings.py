@@ -79,7 +79,7 @@ CASES = {
         "<VersioningConfiguration><Status>Enabled</Status><ExcludedPrefixes><Prefix>tmp/*</Prefix>"
         "</ExcludedPrefixes><ExcludeFolders>true</ExcludeFolders></VersioningConfiguration>",
         "Enabled",
-        "adapted: versioning: keys that MinIO excludes also get versions here (tmp/*, folders)",
+        "adapted: versioning: keys that MinIO excludes from versioning are versioned here (tmp/*, folders)",
     ),
     "no-filter": Case(*rules(DAYS), DAYS),
     "prefix-and-filter": Case(*rules(f"<Prefix>a/</Prefix><Filter/>{DAYS}"), "<Filter><Prefix>a/</Prefix>"),
@@ -90,12 +90,12 @@ CASES = {
     "all-versions": Case(
         *rules(DAYS.replace("</Days>", "</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>")),
         DAYS,
-        "ExpiredObjectAllVersions is left out",
+        "ExpiredObjectAllVersions is omitted",
     ),
     "markers": Case(
         *rules(DAYS.replace("Expiration", "DelMarkerExpiration"), f"<Prefix>a</Prefix>{DAYS}"),
         DAYS,
-        "DelMarkerExpiration is left out",
+        "DelMarkerExpiration is omitted",
     ),
     "tagged-markers": Case(
         *rules(
@@ -103,7 +103,7 @@ CASES = {
             "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
         ),
         None,
-        "ExpiredObjectDeleteMarker is left out",
+        "ExpiredObjectDeleteMarker is omitted",
     ),
     "many-versions": Case(
         *rules(
@@ -116,11 +116,11 @@ CASES = {
     "tier": Case(
         *rules(f"{DAYS}<Transition><Days>1</Days><StorageClass>COLD</StorageClass></Transition>"),
         DAYS,
-        "Transition to COLD is left out",
+        "Transition to COLD is omitted",
     ),
     "events": Case(*events("ObjectCreated:*", "c++/%41*"), "<Value>c%2B%2B/%2541</Value>"),
-    "events-pattern": Case(*events("ObjectCreated:*", "a/*/b"), "a/*/b", "has no wildcards here"),
-    "events-reads": Case(*events("ObjectAccessed:*"), None, "not copied: notifications: events for reads"),
+    "events-pattern": Case(*events("ObjectCreated:*", "a/*/b"), "a/*/b", "are not supported here"),
+    "events-reads": Case(*events("ObjectAccessed:*"), None, "not copied: notifications: read events"),
     "events-scanner": Case(*events("Scanner:ManyVersions"), None, "s3:Scanner:ManyVersions"),
     "kms": Case(
         "encryption",

@@ -36,7 +36,7 @@ REFUSED = {
         b'{"version":"1.0.2","me',
         "invalid metadata: .minio.sys/buckets/app/cut/fs.json: it is not JSON",
     ),
-    "future": (b'{"version":"2"}', "it has the version '2'; restore that file, or delete it"),
+    "future": (b'{"version":"2"}', "it has version '2'; restore that file, or delete it"),
     "header": ({"content-type": "a\r\nb: c"}, "has control characters"),
     "sealed": ({"X-Minio-Internal-Server-Side-Encryption-Sealed-Key": "a"}, "encrypted with SSE-C"),
     "squeezed": ({"X-Minio-Internal-compression": "klauspost/compress/s2"}, "MinIO compressed the data"),

@@ -104,16 +104,16 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
 
 def test_several_workers_log_each_notice_once_and_no_values(shared: ServerProcess) -> None:
     log = shared.log.read_text()
-    assert log.count("no meaning here: --ftp, --anonymous, MINIO_IDENTITY_OPENID_CLIENT_SECRET;") == 1
-    assert log.count("the key file of users is") == 1
+    assert log.count("no effect here: --ftp, --anonymous, MINIO_IDENTITY_OPENID_CLIENT_SECRET;") == 1
+    assert log.count("the key file for users is") == 1
     assert "hidden" not in log
 
 
 def test_empty_folders_become_buckets_and_others_are_reported(shared: ServerProcess) -> None:
     assert buckets(shared) == ["images", "kept", "objects"]
     log = shared.log.read_text()
-    assert "valid names of buckets: Not_Valid\n" in log
-    assert "because they have files: filled;" in log
+    assert "valid bucket names: Not_Valid\n" in log
+    assert "because they contain files: filled;" in log
     content = os.urandom(200_000)
     with client(shared) as s3:
         s3.put_object(Bucket="objects", Key="blobs", Body=content)
@@ -226,7 +226,7 @@ def test_start_says_whether_backups_at_a_url_have_the_key_file(tmp_path: Path, i
         "BLEEPSTORE_BACKUP_INCLUDE_KEYS": str(includes_keys).lower(),
     }
     with running(tmp_path, **backup) as server:
-        notice = server.log_lines("the key file of users is")[-1]
+        notice = server.log_lines("the key file for users is")[-1]
         assert ("backups at a URL include it" in notice) == includes_keys
         assert ("keep a copy" in notice) != includes_keys
         wait_for(lambda: "none yet" not in command(tmp_path, "status")[1], server.log_tail)

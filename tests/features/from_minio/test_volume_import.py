@@ -272,7 +272,7 @@ def test_running_minio_and_its_encrypted_objects_are_reported(server, tmp_path):
         remedy = ("s3://", "--endpoint", minio.url, "--bucket", "photos", "--replica")
         summary = run_import(server, *remedy, prelude=WITH_KEYS).splitlines()[-1]
     assert ("2 here already" in summary, " 1 imported" in summary) == (True, True), summary
-    assert f"MinIO still runs on it (process {minio.pid})" in output
+    assert f"MinIO is still running on it (process {minio.pid})" in output
     assert re.search(r"unreadable photos/secret: version \S+: encrypted", output)
     assert " 2 imported" in output
 
@@ -316,7 +316,7 @@ def test_options_select_rename_and_replace(volume, server):
     count = sum(map(len, volume.objects.values()))
     assert f"{count} to import" in run_import(server, volume.path, "--dry-run")
     assert not (server.directory / "data").exists()
-    assert "name it with --bucket" in run_import(server, volume.path, "--into", "other", status=2)
+    assert "select it with --bucket" in run_import(server, volume.path, "--into", "other", status=2)
     assert "has no bucket absent" in run_import(server, volume.path, "--bucket", "absent", status=2)
     renamed = (volume.path, "--bucket", "plain", "--into", "other")
     assert "without --prefix copies them" in run_import(server, *renamed, "--prefix", "folder/")
@@ -336,7 +336,9 @@ def test_bucket_whose_rules_would_act_on_the_import_is_postponed(volume, server)
     run_import(server, *arguments)
     with clients(server) as s3:
         s3.ask("DELETE", "/plain/large")
-        assert "postponed plain: the bucket here has lifecycle" in run_import(server, *arguments, status=1)
+        assert "postponed plain: the destination bucket has lifecycle" in run_import(
+            server, *arguments, status=1
+        )
         s3.ask("DELETE", "/plain?lifecycle")
         assert " 1 imported" in run_import(server, *arguments)
         s3.ask("GET", "/plain?lifecycle")

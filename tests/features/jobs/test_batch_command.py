@@ -241,7 +241,7 @@ def test_ctrl_c_cancels_only_an_unconfirmed_job(server, batch, monkeypatch, meth
         (["untag", "--manifest", f"s3://{REPORTS}/missing.csv"], "NoSuchKey"),
         (["untag", "s3://photos", "--report", "s3://missing"], "does not exist"),
         (["retention", "s3://photos", "--mode", "governance"], "--until"),
-        (["show", "../a"], "not the id of a job"),
+        (["show", "../a"], "not a job id"),
     ],
 )
 def test_invalid_arguments_are_refused(batch, words, message):

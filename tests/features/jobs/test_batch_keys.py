@@ -114,8 +114,8 @@ def test_dry_run_lists_keys_that_need_several_requests(server, batch):
     ("data", "words", "message"),
     [
         (b"a\n\xfc\n", ["s3://any", "--yes"], "standard input, line 2: the text is not UTF-8"),
-        (b"a\0b\0", ["s3://any", "--yes"], "line 1: it has a NUL"),
-        (b"a\n" + b"k" * 1025, ["s3://any", "--yes"], "line 2: it has a NUL or more than 1,024 bytes"),
+        (b"a\0b\0", ["s3://any", "--yes"], "line 1: contains a NUL"),
+        (b"a\n" + b"k" * 1025, ["s3://any", "--yes"], "line 2: contains a NUL or is longer than 1,024 bytes"),
         (b"\n", ["s3://any", "--yes"], "The manifest has no lines"),
         (b"a\nyes\n", ["s3://any"], "confirm with --yes"),
         (b"a", ["s3://any/prefix", "--yes"], "without a prefix"),
@@ -154,7 +154,7 @@ def test_upload_fails_if_it_stalls_or_exceeds_the_limit_of_the_account(tmp_path)
         (tmp_path / "hurry").touch()
         stalled = server.jobs.create(TAGGING, {"Manifest": MANIFEST})
         assert server.jobs.outcomes(TAGGING, generated(server.bucket("a"))) == {"a": ""}
-        assert "has stalled" in server.jobs.wait(stalled)["FailureReasons"][0]["FailureReason"]
+        assert "upload stalled" in server.jobs.wait(stalled)["FailureReasons"][0]["FailureReason"]
     finally:
         server.kill()
 
@@ -163,5 +163,5 @@ def test_upload_fails_if_it_stalls_or_exceeds_the_limit_of_the_account(tmp_path)
 def test_key_with_white_space_is_used_literally_with_a_note(server, batch, data):
     bucket = server.bucket("a", "b")
     code, output = batch(data, "delete", f"s3://{bucket}", "--yes")
-    assert (code, "standard input, line 2: spaces at the ends" in output) == (1, True)
+    assert (code, "standard input, line 2: leading and trailing spaces" in output) == (1, True)
     assert keys_of(server, bucket) == ["a"]

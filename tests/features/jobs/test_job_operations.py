@@ -155,7 +155,7 @@ def test_spaces_around_a_key_are_part_of_it_and_are_named_if_it_is_missing(serve
 def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes(server):
     bucket = server.bucket("a", "ü")
     lines = {
-        "Bucket,Key": "no title line",
+        "Bucket,Key": "must not have a header row",
         f"{bucket},ü": "not UTF-8",
         f"{bucket};a": "Use commas",
         f"{bucket},a,b": "%2C",

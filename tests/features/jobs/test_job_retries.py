@@ -92,4 +92,4 @@ def test_command_prints_the_cause_of_a_wait_once(capsys):
             return JobDescriptor(status=next(self.statuses), status_update_reason="Waiting to retry: full")
 
     follow(Jobs(), "id")
-    assert capsys.readouterr().err.count("waits and is retried: full") == 1
+    assert capsys.readouterr().err.count("will be retried: full") == 1

@@ -132,7 +132,7 @@ def test_problem_moves_with_the_delivery_to_another_node(tmp_path, webhook):
         wait_for(lambda: all(map(has_stored_problem, nodes)), "stored problem")
         wait_for(lambda: len(reported(nodes)) == 1, "problem on one node")
         ((name, since),) = reported(nodes)
-        first = next(node for node in nodes if "does not work, will try again" in node.log.read_text())
+        first = next(node for node in nodes if "is failing, will retry" in node.log.read_text())
         others = [node for node in nodes if node is not first]
         first.stop()
         wait_for(

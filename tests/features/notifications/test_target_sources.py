@@ -16,7 +16,7 @@ def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server,
     second, third = server.start().client(SECOND), server.client(THIRD)
     for s3, bucket in ((server.s3, "unnamed"), (third, "taken"), (third, "third")):
         for skips in (False, True):
-            with refused(400, "InvalidArgument", "not one of the sources"):
+            with refused(400, "InvalidArgument", "not one of the target's sources"):
                 follow(s3, bucket, SkipDestinationValidation=skips)
     assert webhook.tried == []
     warning = f"notifications.targets.jobs.sources: bucket taken belongs to account {THIRD.access_key}"
@@ -38,7 +38,7 @@ def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webho
     server.s3.put_object(Bucket="first", Key="key")
     wait_for(lambda: webhook.keys("first") and not waiting_events(server))
     assert webhook.keys("second") == []
-    warning = "target jobs gets no events of bucket second"
+    warning = "target jobs receives no events from bucket second"
     wait_for(lambda: warning in server.log.read_text())
     assert server.log.read_text().count(warning) == 1
 

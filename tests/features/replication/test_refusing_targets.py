@@ -188,7 +188,7 @@ def test_keys_that_may_not_write_fail_until_they_may_also_after_a_restart(start,
         check_no_secrets(source)
         restart_between_attempts(source)
         check_one_request_per_interval(source, bucket, proxy)
-        assert source.log_lines("works again") == []
+        assert source.log_lines("has recovered") == []
         allow(copy, bucket, "s3:PutObject", "s3:ReplicateObject")
         wait_until_sent(source, bucket)
     assert without_ids(copy, bucket) == without_ids(source, bucket)

@@ -102,7 +102,7 @@ def test_other_content_differs_and_is_repaired_after_copy_is_deleted(server, s3)
     etag, size, summary = json_command(server, source, "--repair", status=1)
     assert (etag["kind"], etag["detail"][:4], etag["queued"]) == ("differs", "ETag", False)
     assert size["detail"] == "size 8 instead of 5"
-    assert "delete it at the target" in size["not_repairable"]
+    assert "delete it from the target" in size["not_repairable"]
     assert (summary["equal"], summary["differs"], summary["not_repairable"]) == (False, 2, 2)
     for key, version in versions.items():
         s3.delete_object(Bucket=copy, Key=key, VersionId=version)

@@ -51,7 +51,7 @@ def test_printed_way_back_returns_all_objects(tmp_path, killed, has_versions):
         else:
             assert server.keys(bucket) == KEYS[5:]  # the server has now seen the closed connection
             held.unlink()
-            wait_for(lambda: server.log_lines("has restored the snapshot"))
+            wait_for(lambda: server.log_lines("restored snapshot"))
         printed = command(server, "undo", bucket, "--snapshot", "monday")
         way_back = printed.partition("to undo this, use ")[2].split()
         assert server.keys(bucket) == []

@@ -32,7 +32,7 @@ def test_commands_take_list_fork_and_remove_a_snapshot(server):
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     printed = command(server, "fork", f"{bucket}@monday", trial)
     assert f"forked {bucket}@monday to {trial}: 2 objects, 3 B" in printed
-    assert f"warning: The policy of {bucket} has a deny" in printed
+    assert f"warning: The policy of {bucket} has a Deny statement" in printed
     assert "removed" in command(server, "snapshot", "remove", bucket, "monday", "--yes")
     assert (snapshot_names(server, bucket), server.keys(trial)) == ([], ["a", "bc"])
 

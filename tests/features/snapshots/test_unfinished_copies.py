@@ -110,7 +110,7 @@ def test_commands_wait_for_the_copy_and_fail_if_it_vanishes(held, tmp_path):
             adding = threads.submit(command, held, "snapshot", "add", bucket, "monday", status=2)
             forking = threads.submit(command, held, "fork", bucket, "trial", "--json")
             wait_for(lambda: len(held.rows("SELECT 1 FROM bucket_copies WHERE cursor > X''")) == 2)
-            wait_for(lambda: held.log_lines("has taken the snapshot"))
+            wait_for(lambda: held.log_lines("took snapshot"))
             assert admin_call(held, "DELETE", f"/buckets/{bucket}/snapshots/monday")[0] == 200
             assert "monday was removed before it was finished" in adding.result()
             assert not forking.done()
@@ -128,7 +128,7 @@ def test_served_folder_refuses_snapshots_and_forks(tmp_path):
     try:
         bucket = server.start().bucket("a")
         assert_headers_get_501(server, bucket)
-        assert "A served folder has no snapshots" in try_fork(server, bucket)[1]["message"]
+        assert "A served folder does not support snapshots" in try_fork(server, bucket)[1]["message"]
     finally:
         server.kill()
 
@@ -143,6 +143,6 @@ def test_gateway_refuses_snapshots_and_forks(tmp_path):
         try:
             bucket = server.start().bucket("a")
             assert_headers_get_501(server, bucket)
-            assert "Gateways have no snapshots" in try_fork(server, bucket)[1]["message"]
+            assert "Gateways do not support snapshots" in try_fork(server, bucket)[1]["message"]
         finally:
             server.kill()

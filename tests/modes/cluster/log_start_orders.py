@@ -175,7 +175,7 @@ def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
         wait_for_result((damaged, behind))
         start(intact)
         code, text = restart_log(behind)
-        assert (code, "all nodes must run with this release" in text) == (2, True), text
+        assert (code, "all nodes must be running this release" in text) == (2, True), text
         intact.stop()
         intact.code = {}
         start(intact)

@@ -64,7 +64,7 @@ def test_dialect_stays_in_a_copied_database_an_export_and_a_node_that_leaves(tmp
         with (node.data / "metadata.db").open("r+b") as database:
             database.write(bytes(4096))
         node.start()
-        wait_for(lambda: node.log_lines("metadata of this node was replaced"), "the copy", PATIENCE)
+        wait_for(lambda: node.log_lines("damaged metadata was replaced"), "the copy", PATIENCE)
         wait_until_resolved(node)
         client(node).put_object(Bucket="bucket", Key="/a", Body=b"a")
         assert node.keys("bucket") == ["a"]

@@ -124,7 +124,7 @@ def test_store_with_one_log_gets_three_copies_by_the_steps_of_its_problem(tmp_pa
         keeper.start()
         wait_for_one_store(hosts, log_copies=1)
         problem = check_problem(second, "log-single-copy")
-        assert "only node-1 keeps its log" in problem["text"]
+        assert "only node-1 stores the Raft log" in problem["text"]
 
         third.kill()
         third.lose_disk()
@@ -156,7 +156,7 @@ def test_keeper_with_an_empty_disk_founds_no_second_store(tmp_path, release_0_6,
         keeper.lose_disk()
         keeper.code = other.code = {}
         keeper.launch()
-        keeper.wait_for_line("no server of its log answers")
+        keeper.wait_for_line("none of its log servers responds")
 
         assert other.stop() == 0
         keeper.wait_for_line(f"no answer from {other.ip}")

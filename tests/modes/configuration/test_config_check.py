@@ -24,10 +24,10 @@ def node(sections: dict | None = None, **cluster: object) -> dict:
 
 REFUSED = {
     "no address": (node(bind_addr=""), "cluster.bind_addr: must be host:port"),
-    "URL as address": (node(bind_addr="http://127.0.0.1:9100"), "and not a URL"),
+    "URL as address": (node(bind_addr="http://127.0.0.1:9100"), ", not a URL"),
     "port 0": (node(bind_addr="127.0.0.1:0"), "cluster.bind_addr: expected a port from 1 to 65533, found 0"),
     "no ports for the log": (node(bind_addr="127.0.0.1:65534"), "because the log uses the next two"),
-    "wildcard without peers": (node(bind_addr=":9100", secret="s"), "cannot find out its own address"),
+    "wildcard without peers": (node(bind_addr=":9100", secret="s"), "cannot determine its own address"),
     "no secret": (node(bind_addr="0.0.0.0:9100", peers=["127.0.0.2:9100"]), "cluster.secret: must be set"),
     "peer without port": (node(peers=["127.0.0.2"]), "cluster.peers[0]: must be host:port"),
     "URL as peer": (node(peers=["127.0.0.2:9100", "http://127.0.0.3:9100"]), "cluster.peers[1]: must be"),
@@ -37,7 +37,10 @@ REFUSED = {
     "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
     "TLS for the log without a certificate": (node(tls={"log": True}), "cluster.tls.log: "),
     "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),
-    "copies": (node({"storage": {"replicas": 2, "sync": 3}}), "storage.sync: must be 1 to storage.replicas"),
+    "copies": (
+        node({"storage": {"replicas": 2, "sync": 3}}),
+        "storage.sync: must be between 1 and storage.replicas",
+    ),
     "node for tests": (node({"server": {"for_tests": True}}), "needs a single server"),
     "node with a folder": (node({"storage": FOLDER}), "only a single server can serve a folder"),
     "gateway for tests": ({"storage": GATEWAY, "server": {"for_tests": True}}, "needs its own storage"),

@@ -71,7 +71,7 @@ def test_refused_delete_bucket_names_cause_and_keeps_upload(server, folder):
     write(folder / "deep/file")
     reply = Wire(server).ask("DELETE", f"/{folder.name}")
     assert reply.error() == (409, "BucketNotEmpty")
-    assert f"still has {folder.name}/deep/file".encode() in reply.body
+    assert f"still contains {folder.name}/deep/file".encode() in reply.body
     server.s3.complete_multipart_upload(**place, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]})
     assert (folder / "large").read_bytes() == b"part"
 

@@ -168,7 +168,7 @@ def test_mv_into_a_more_open_folder_says_so_and_keeps_the_private_one(mv, folder
     (folder / "b").mkdir()
     (folder / "b").chmod(0o755)
     code, output = mv("a/", "b/")
-    assert (code, "a/ (the new folder lets more local users in)" in output) == (1, True)
+    assert (code, "a/ (the new folder is accessible to more local users)" in output) == (1, True)
     assert mv("b/", "a/")[0] == 0
     assert ((folder / "a").stat().st_mode & 0o777, facts(folder / "a/pay.txt")) == (0o700, private)
 

@@ -75,8 +75,8 @@ def test_entries_that_miss_their_aim_cause_warnings(server):
     assert PRIVATE not in start(server, "!private", "!typo", "!*", "!.s*", "both", "!both", "a,public.txt")
     assert "'!private' has no effect, because 'priv*'" in warnings(server)
     assert "'!both' has no effect, because 'both'" in warnings(server)
-    assert "'!typo' lifts nothing" in warnings(server)
-    assert "'!.s*' also lifts" in warnings(server)
+    assert "'!typo' has no effect, because no default" in warnings(server)
+    assert "'!.s*' also exposes" in warnings(server)
     wait_for(lambda: "`--exclude=a --exclude=public.txt`" in warnings(server))
     assert "`'--exclude=!a,public.txt'`" in warnings(server)
 
@@ -144,7 +144,7 @@ def test_config_check_uses_the_record_and_warns_as_a_start_does(server):
     # Only the recorded name keeps this file from clients.
     config = write(share_of(server) / "docs/private/server.yaml", json.dumps(settings).encode())
     output = run("config", "check", config)
-    assert "'!typo' lifts nothing" in output
+    assert "'!typo' has no effect, because no default" in output
     assert "'a,public.txt' matches nothing" in output
 
 

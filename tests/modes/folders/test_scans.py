@@ -169,7 +169,7 @@ def test_unusable_names_are_listed_with_their_causes_and_are_no_problem(server, 
     assert status(server)["not_served"]["examples"][-1].startswith(".git/")
     assert not problems(server)
     for output in (status_command(server).stdout, server.run("rescan", status=1), server.log.read_text()):
-        assert "README: it is in no bucket" in output
+        assert "README: it is not in a bucket" in output
         assert "a bucket name must have" in output
         assert f"{folder.name}/link: it is a symbolic link" in output
         assert "cloud" not in output

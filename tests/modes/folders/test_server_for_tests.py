@@ -32,7 +32,7 @@ def test_server_lists_all_files_at_once_and_changes_none(tmp_path: Path, monkeyp
 def test_settings_cannot_make_folder_writable(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="never changes a folder"):
         Server({"storage": {"backend": "files", "files": {"path": tmp_path, "read_only": False}}})
-    with pytest.raises(ValueError, match="already name a storage"):
+    with pytest.raises(ValueError, match="already configure storage"):
         Server({"storage": {"backend": "aws"}}, files=tmp_path)
 
 

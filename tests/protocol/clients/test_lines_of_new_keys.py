@@ -101,5 +101,5 @@ def test_command_after_new_keys_works_for_the_rights(
     monkeypatch.setenv("BLEEPSTORE_CONFIG", str(server.directory / "bleepstore.yaml"))
     assert main(("user", *arguments, "--endpoint", server.url)) == 0
     printed = capsys.readouterr()
-    (command,) = re.findall(r"to try the keys, run: (.+)", printed.err)
+    (command,) = re.findall(r"to try the credentials, run: (.+)", printed.err)
     assert expected in shell(printed.out + command)

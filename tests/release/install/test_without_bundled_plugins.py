@@ -227,7 +227,7 @@ def test_import_and_export_work_but_rescan_is_refused(with_default_plugins):
     bleepstore(with_default_plugins, "import", "data", "files")
     bleepstore(with_default_plugins, "export", "data", "exported")
     assert Path("exported/photos/cat").read_bytes() == BODY
-    assert "needs the plugin upkeep" in bleepstore(with_default_plugins, "rescan", "data", status=2)
+    assert "needs the upkeep plugin" in bleepstore(with_default_plugins, "rescan", "data", status=2)
 
 
 @pytest.mark.parametrize("command", ["serve data --port 0", "config check"])

@@ -90,7 +90,8 @@ class AwsBackend(AwsBucket):
                     f"{self.place}: belongs to store {line['store']}; change storage.aws.prefix"
                 ) from error
             raise StoreMismatch(
-                f"{self.place}: {self.prefix}{names.STORE} is not BleepStore's; change storage.aws.prefix"
+                f"{self.place}: {self.prefix}{names.STORE} was not written by BleepStore; change "
+                "storage.aws.prefix"
             ) from error
         return marker
 
@@ -106,11 +107,11 @@ class AwsBackend(AwsBucket):
         missing = ", ".join(honoured.missing())
         if missing and self._section.conditions == "upstream":
             raise BackendFailed(
-                f"{self.place}: the service ignores preconditions of {missing}: two writes at the same time "
-                "could both succeed. If one process writes there, set storage.aws.conditions: single_writer"
+                f"{self.place}: the service ignores preconditions on {missing}: two concurrent writes could "
+                "both succeed. If only one process writes there, set storage.aws.conditions: single_writer"
             )
         if missing:
-            log.warning("%s: the service ignores preconditions of %s", self.place, missing)
+            log.warning("%s: the service ignores preconditions on %s", self.place, missing)
         return honoured
 
     async def check(self) -> None:

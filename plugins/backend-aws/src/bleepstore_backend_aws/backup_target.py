@@ -80,7 +80,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
             ):
                 raise BackendFailed(f"{text}. {_LOCK_REMEDY}") from cause
             if isinstance(cause, SSLError) and "CERTIFICATE_VERIFY_FAILED" in text:
-                remedy = "If a private authority signs the certificate, set backup.aws.ca_file"
+                remedy = "If a private CA signed the certificate, set backup.aws.ca_file"
                 raise BackendFailed(f"{text}. {remedy}") from cause
             raise
 
@@ -150,9 +150,9 @@ class AwsBackupTarget(AwsBackend, BatchReads):
         """The refusal of a bucket lock passes, because the lock prevents the same overwrites."""
         is_honoured = is_refused(self._put_marker, self.encode_marker(self.marker), "")
         if not (is_honoured or self.upstream.has_bucket_lock):
-            remedy = "If one server writes there, set backup.aws.conditions: single_writer"
+            remedy = "If only one server writes there, set backup.aws.conditions: single_writer"
             raise BackendFailed(
-                f"{self.place}: the service ignores If-None-Match, so two backups at the same time could "
-                f"overwrite each other. {'A cluster needs another service' if self._is_cluster else remedy}"
+                f"{self.place}: the service ignores If-None-Match, so two concurrent backups could overwrite "
+                f"each other. {'A cluster needs another service' if self._is_cluster else remedy}"
             )
         self.honoured = replace(NOT_TESTED, put=True)

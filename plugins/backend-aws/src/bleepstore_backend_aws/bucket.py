@@ -84,4 +84,4 @@ class AwsBucket(CloudBackend):
 
 def _look(done: asyncio.Future[None]) -> None:
     if not done.cancelled() and (error := done.exception()):
-        log.warning("cannot clean up now, upkeep will try again: %s", error)
+        log.warning("cannot clean up now, upkeep will retry: %s", error)

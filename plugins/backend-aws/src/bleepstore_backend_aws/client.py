@@ -164,7 +164,7 @@ def _authorities(section: AwsSettings) -> str | None:
     try:
         ssl.create_default_context(cafile=section.ca_file)
     except OSError as error:
-        reason = "has no certificate in the PEM format" if isinstance(error, ssl.SSLError) else error.strerror
+        reason = "contains no PEM certificate" if isinstance(error, ssl.SSLError) else error.strerror
         raise ValueError(f"ca_file: {section.ca_file}: {reason}") from error
     return str(section.ca_file)
 

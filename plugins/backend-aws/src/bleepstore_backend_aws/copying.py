@@ -40,7 +40,7 @@ class AwsCopy(AwsObject):
     def __init__(self, backend: AwsBucket, name: str, source: Blob, target: Target) -> None:
         super().__init__(backend, name, target)
         if not backend.honoured.copy or source.token is None:
-            raise Unsupported("the service ignores preconditions of copies")
+            raise Unsupported("the service ignores preconditions on copies")
         self._source = source
         self._token = source.token
         self.size = source.size
@@ -78,7 +78,7 @@ class AwsCopy(AwsObject):
                 f"{self._source.name}: the source was changed or deleted; its token was {self._token}"
             )
         if is_rewritten(self._source, written(found["LastModified"], found)):
-            raise BlobMissing(f"{self._source.name}: another program has written again the same bytes")
+            raise BlobMissing(f"{self._source.name}: another program has rewritten it with the same bytes")
         return found
 
     def publish_blocking(self, expect: str | None) -> str:

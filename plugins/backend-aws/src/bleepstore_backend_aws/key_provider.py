@@ -55,10 +55,10 @@ class AwsKeyProvider(KeyProvider):
     async def describe(self, key: str) -> str:
         key_name(key)  # raises UnknownKey for invalid names
         if _MANAGED_ALIAS.search(key):  # DescribeKey would create the key
-            raise UnknownKey(f"Key '{key}' is reserved for services of AWS: name a customer managed key.")
+            raise UnknownKey(f"Key '{key}' is reserved for AWS services: use a customer managed key.")
         description = await self._call("describe_key", "KeyMetadata", KeyId=key)
         if description.get("KeySpec") != "SYMMETRIC_DEFAULT":
-            raise UnknownKey(f"Key '{key}' cannot be used: name a symmetric encryption key.")
+            raise UnknownKey(f"Key '{key}' cannot be used: specify a symmetric encryption key.")
         if not description.get("Enabled"):
             raise UnknownKey(f"Key '{key}' cannot be used: its state is {description.get('KeyState')}.")
         return str(description["Arn"])
@@ -84,17 +84,17 @@ class AwsKeyProvider(KeyProvider):
                 call = self._threads.submit(lambda: getattr(self._kms(), operation)(**arguments))
                 return (await asyncio.wrap_future(call))[result]
         except (TimeoutError, exceptions.ConnectTimeoutError, exceptions.ReadTimeoutError):
-            reason = "AWS KMS does not answer: it takes too long"
+            reason = "the request to AWS KMS timed out"
         except exceptions.ClientError as error:
             code = error.response.get("Error", {}).get("Code")
             if operation == "describe_key" and code in UNKNOWN:
                 raise UnknownKey(f"Key '{key}' does not exist, or the server may not use it.") from None
             subject = f" to {error.operation_name} with {key}" if code in OF_ONE_KEY else ""
-            reason = f"AWS KMS answers {code}{subject}"
+            reason = f"AWS KMS returned {code}{subject}"
         except QUOTED as error:
             reason = str(error)
         except Exception as error:
-            reason = f"the call of AWS KMS failed with {type(error).__name__}"
+            reason = f"the call to AWS KMS failed with {type(error).__name__}"
         raise KeyUnavailable(f"encryption.aws: {reason}")
 
     def _kms(self) -> Any:

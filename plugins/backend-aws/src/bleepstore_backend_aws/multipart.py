@@ -78,7 +78,7 @@ class AwsPartCopy(AwsStaged):
         super().__init__(backend, name, name)
         whole = (start, end) == (0, source.size)
         if not backend.honoured.copy or source.token is None:
-            raise Unsupported("the service ignores preconditions of copies")
+            raise Unsupported("the service ignores preconditions on copies")
         if not whole and source.size <= SMALLEST_SOURCE:
             raise Unsupported("the service copies parts of large objects only")
         span = None if whole else (start, end)

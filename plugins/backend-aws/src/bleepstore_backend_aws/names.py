@@ -65,7 +65,7 @@ def metadata_out(metadata: Mapping[str, str]) -> dict[str, str]:
     """Escape user metadata for headers. Raises Unsupported."""
     for name in metadata:
         if not _TOKEN.fullmatch(name):
-            raise Unsupported(f"the service does not accept {name!r} as a name of metadata")
+            raise Unsupported(f"the service does not accept {name!r} as a metadata name")
     return {name: value_out(value) for name, value in metadata.items()}
 
 

@@ -101,7 +101,7 @@ def remove_abandoned(upstream: Upstream, older_than: float) -> None:
                 client.abort_multipart_upload(**bucket, Key=upload["Key"], UploadId=upload["UploadId"])
         except ERRORS as error:
             log.warning(
-                "cannot abort uploads of %s, which a lifecycle rule of the bucket can do: %s", key, error
+                "cannot abort uploads of %s (a lifecycle rule on the bucket can remove them): %s", key, error
             )
         with contextlib.suppress(*ERRORS):  # the next round tries again
             client.delete_object(**bucket, Key=key)

@@ -87,7 +87,7 @@ def remove(upstream: Upstream, name: str, token: str | None, *, honoured: bool) 
     """Delete an object with this token, if it exists. Without a token, raise TokenMismatch."""
     if not token:
         if state(upstream, name) is not None:
-            raise TokenMismatch(f"{name}: a delete needs the token of the object")
+            raise TokenMismatch(f"{name}: a delete needs the object's token")
         return
     try:
         with _looked_up(upstream, name, token, honoured=honoured):

@@ -97,13 +97,13 @@ class AwsReader(BlobReader):
                 f"{self._blob.name}: upstream has changed; expected {self._blob.token}, found {token}"
             )
         if length != expected:
-            raise Damaged(f"{self._blob.name}: the service sends {length} bytes instead of {expected}")
+            raise Damaged(f"{self._blob.name}: the service sent {length} bytes instead of {expected}")
 
     def _check_date(self, answer: dict[str, Any]) -> None:
         """Raise TokenMismatch if another program wrote the same bytes again, maybe with other metadata."""
         modified = answer.get("LastModified")
         if modified is not None and is_rewritten(self._blob, written(modified, answer)):
-            raise TokenMismatch(f"{self._blob.name}: another program has written again the same bytes")
+            raise TokenMismatch(f"{self._blob.name}: another program has rewritten it with the same bytes")
 
     def _read(self) -> bytes:
         """Read the next piece. If the connection breaks, open another."""

@@ -75,7 +75,7 @@ class AwsStaged(ThreadedStaged[AwsBucket]):
         """Refuse names that the service would confuse."""
         if self.size and self.blob_name.endswith("/") and not self.backend.honoured.folders:
             raise Unsupported(
-                f"{self.blob_name}: the service stores no bytes under a name that ends in a slash"
+                f"{self.blob_name}: the service cannot store data under a name that ends in a slash"
             )
         if not self.backend.honoured.slashes and _ALIKE.search(self.blob_name):
             text = "the service treats `a//b` and `a\\b` as `a/b`, which would be overwritten"
@@ -233,7 +233,7 @@ class AwsBody(AwsObject):
         if held.digest() != digest:
             with contextlib.suppress(TokenMismatch):
                 self.backend.delete_at(self.blob_name, token)
-            raise BackendFailed(f"{self.blob_name}: the service stored other bytes than it received")
+            raise BackendFailed(f"{self.blob_name}: the service stored data that differs from what was sent")
 
     # --- the end ----------------------------------------------------------------------------------------
 

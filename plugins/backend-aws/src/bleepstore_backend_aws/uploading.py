@@ -129,7 +129,7 @@ def send(backend: AwsBucket, upload: Mapping[str, Any], number: int, body: Body,
     token = token_of(answer["ETag"])
     if token != digest.hex() and backend.honoured.etags and not opaque(answer):
         raise BackendFailed(
-            f"{upload['Key']}: the service stored other bytes than it received of part {number}"
+            f"{upload['Key']}: the service stored data that differs from what was sent for part {number}"
         )
     return token
 
@@ -193,4 +193,4 @@ def abort_abandoned(upstream: Upstream, older_than: float) -> None:
         if upstream.has_bucket_lock:
             break
     if aborted:
-        log.info("aborted %d uploads that stopped processes had left", aborted)
+        log.info("aborted %d uploads left behind by stopped processes", aborted)

@@ -121,7 +121,7 @@ class AzureBackend(AzureContainer):
         if source.token is None:
             raise Unsupported(f"{source.name}: a copy needs the token of its source")
         if scope_of(target) is not None:
-            raise Unsupported("Copy Blob accepts no encryption scope")
+            raise Unsupported("Copy Blob does not accept an encryption scope")
         return AzureCopy(self, name, source, target)
 
     async def begin_upload(self, name: str, target: Target) -> str:
@@ -158,7 +158,7 @@ class AzureBackend(AzureContainer):
             private = self.blob(private_name(upload))
             self._copies_parts = await self.calls.run(source.name, can_copy_from_url, private)
         if not self._copies_parts:
-            raise Unsupported("the service has no Put Block From URL")
+            raise Unsupported("the service does not support Put Block From URL")
         return AzurePartCopy(self, upload, number, name, source, start, length)
 
     async def stage_upload(self, upload: NativeUpload, parts: Sequence[NativePart]) -> NativeStaged:

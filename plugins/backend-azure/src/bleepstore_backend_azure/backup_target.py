@@ -76,7 +76,7 @@ class AzureBackupFile(AzureBody):
             if expect not in (None, "" if existing is None else token_of(existing.etag)):
                 text = f"upstream has changed; expected {expect or 'no blob'}"
                 raise TokenMismatch(f"{self.blob_name}: {text}") from error
-            text = f"HTTP {error.status_code}: another write of this name has deleted the blocks"
+            text = f"HTTP {error.status_code}: another write to this name has deleted the blocks"
             raise Unavailable(f"{self.blob_name}: {text}") from error
         return token_of(str(done["etag"]))
 

@@ -54,7 +54,7 @@ class AzureContainer(CloudBackend):
         """Delete a blob with this token, if it exists. Runs in a thread."""
         if token is None:
             if self.look(name) is not None:
-                raise TokenMismatch(f"{name}: a delete needs the token of the blob")
+                raise TokenMismatch(f"{name}: a delete needs the blob's token")
             return
         client = self.blob(name)
         try:
@@ -83,7 +83,7 @@ class AzureContainer(CloudBackend):
         account = source.account_name
         blob_name = source.blob_name
         if account is None:
-            raise Unsupported("a signed URL needs the name of the storage account; set storage.azure.account")
+            raise Unsupported("a signed URL needs the storage account name; set storage.azure.account")
         signature = generate_blob_sas(
             account,
             source.container_name,

@@ -25,13 +25,13 @@ def scope_of(target: Target) -> str | None:
     if encryption is None or encryption.algorithm == SSE_S3:
         return None
     if encryption.context is not None:
-        raise EncryptionRefused("Azure Blob Storage has no encryption context: omit it.")
+        raise EncryptionRefused("Azure Blob Storage does not support an encryption context: omit it.")
     if encryption.kms_key is None:
         raise EncryptionRefused(
-            f"Azure Blob Storage has no default key for {SSE_KMS}: name an encryption scope."
+            f"Azure Blob Storage has no default key for {SSE_KMS}: specify an encryption scope."
         )
     if _SCOPE.fullmatch(encryption.kms_key) is None:
-        message = "The KMS key id must be the name of an encryption scope of the Azure storage account."
+        message = "The KMS key id must be the name of an encryption scope in the Azure storage account."
         raise EncryptionRefused(message, code="InvalidArgument", status=400)
     return encryption.kms_key
 
@@ -40,8 +40,8 @@ def check_size(scope: str | None, size: int) -> None:
     """Check that a blob is small enough for an encryption scope. Raises EncryptionRefused."""
     if scope is not None and size > LARGEST_MIB << 20:
         raise EncryptionRefused(
-            f"An object with an encryption scope can have at most {LARGEST_MIB:,} MiB. For larger objects, "
-            "use a container with a default encryption scope."
+            f"An object with an encryption scope can be at most {LARGEST_MIB:,} MiB. For larger objects, use "
+            "a container with a default encryption scope."
         )
 
 

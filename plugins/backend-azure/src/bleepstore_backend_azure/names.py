@@ -65,7 +65,8 @@ def name_of(bucket: str, key: str, max_length: int = MAX_LENGTH) -> str:
         raise Unsupported("the key is not valid Unicode") from error
     if length > max_length:
         raise KeyTooLong(
-            f"it has {length} characters with its bucket and escapes, and the limit is {max_length}"
+            f"it is {length} characters long including the bucket name and escapes, but the limit is "
+            f"{max_length}"
         )
     return name
 
@@ -116,7 +117,7 @@ def metadata_out(metadata: Mapping[str, str]) -> dict[str, str]:
     if "" in escaped:
         raise Unsupported("metadata has an empty name")
     if sum(len(name) + len(value) for name, value in escaped.items()) > METADATA_BYTES:
-        raise Unsupported(f"the escaped metadata has more than the {METADATA_BYTES} bytes that Azure allows")
+        raise Unsupported(f"the escaped metadata exceeds the {METADATA_BYTES} bytes that Azure allows")
     return escaped
 
 

@@ -112,7 +112,7 @@ def _pending(target: BlobClient, copy_id: str) -> str:
         if found.copy.status != "pending":
             raise BackendFailed(f"{target.blob_name}: the copy has the status {found.copy.status}")
         time.sleep(backoff.next_delay())
-    raise Unavailable(f"{target.blob_name}: the service has not finished the copy in time")
+    raise Unavailable(f"{target.blob_name}: the service did not finish the copy in time")
 
 
 def drop(private: BlobClient) -> None:
@@ -153,4 +153,4 @@ def remove(private: BlobClient) -> None:
     try:
         drop(private)
     except HttpResponseError as error:
-        log.warning("%s: cannot delete it now, upkeep will try again: %s", private.blob_name, error)
+        log.warning("%s: cannot delete it now, upkeep will retry: %s", private.blob_name, error)

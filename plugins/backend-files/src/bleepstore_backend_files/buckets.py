@@ -46,7 +46,7 @@ def remove(folder: Folder, bucket: str) -> None:
             raise folder.root.refusal((), bucket)
         removable = _removable(folder, bucket)
         if removable and not os.access(".", os.W_OK, dir_fd=top.folder, effective_ids=True):
-            raise AccessRefused(f"{bucket}: the server cannot write to the folder that has the buckets")
+            raise AccessRefused(f"{bucket}: the server cannot write to the folder that contains the buckets")
         with opened(folder.root, path) as walk:  # the loop below opens each folder from the top
             for inner, _ in removable:
                 if walk is not None and len(inner) == 2 and inner[1] != DRAFTS:
@@ -88,7 +88,7 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
             if walk is None or not walk.enter(path[-1:]):
                 continue
             if walk.is_mount():
-                raise Unsupported(f"{readable('/'.join(path))} is a mount")
+                raise Unsupported(f"{readable('/'.join(path))} is a mount point")
             found.append((path, True))
             with os.scandir(walk.folder) as entries:
                 for entry in list(entries):
@@ -99,8 +99,12 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
                     elif is_draft(path, entry.name) or _is_desktop_file_of_server(path, entry.name):
                         found.append(((*path, entry.name), False))
                     else:
-                        raise Unsupported(f"the folder still has {readable('/'.join((*path, entry.name)))}")
+                        raise Unsupported(
+                            f"the folder still contains {readable('/'.join((*path, entry.name)))}"
+                        )
     if excluded:  # clients must not learn these names
         names = counted(excluded, "excluded name")
-        raise Unsupported(f"the folder still has {names}: see the server's setting storage.files.exclude")
+        raise Unsupported(
+            f"the folder still contains {names}: see the server's setting storage.files.exclude"
+        )
     return sorted(found, key=lambda entry: (len(entry[0]) == 1, DRAFTS in entry[0], -len(entry[0])))

@@ -41,8 +41,8 @@ class NotPrivate(AccessRefused):
         path = str(walk.root / name)
         self.cause = f"{path} {cause}, so parts of uploads could be swapped"
         self.remedy = (
-            f"Remove it as a user who may, with `rm -r {shlex.quote(path)}`: it has only unfinished uploads, "
-            "which clients must then send again."
+            f"As a user with sufficient permissions, remove it with `rm -r {shlex.quote(path)}`: it contains "
+            "only unfinished uploads, which clients must then send again."
         )
         if cause.startswith("belongs"):
             command = f"chown -R {owner} {shlex.quote(path)}"
@@ -171,7 +171,7 @@ def _is_unwritable(folder: int, owner: int) -> bool:
 def _refusal(walk: Walk, found: os.stat_result, owner: int) -> NotPrivate:
     if found.st_uid != owner:
         return NotPrivate(walk, f"belongs to the user {found.st_uid} and not to the server", owner)
-    return NotPrivate(walk, f"has the mode {stat.S_IMODE(found.st_mode):o} instead of 700", owner)
+    return NotPrivate(walk, f"has mode {stat.S_IMODE(found.st_mode):o} instead of 700", owner)
 
 
 def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
@@ -198,7 +198,7 @@ def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
     if probe != (os.geteuid(), True) and found.st_dev not in _warned:
         _warned.add(found.st_dev)
         log.warning(
-            "the file system of %s does not keep the %s of files, so other users may be able to read or "
+            "the file system of %s does not preserve the %s of files, so other users may be able to read or "
             "change unfinished uploads",
             walk.root / "/".join(walk.path),
             "owners" if probe.has_modes else "modes",

@@ -99,7 +99,7 @@ class Draft:
 
     def _compare(self, found: os.stat_result) -> None:
         if self._inode not in (None, found.st_ino):
-            raise BlockingIOError(errno.EAGAIN, "another program has replaced the draft")
+            raise BlockingIOError(errno.EAGAIN, "another program has replaced the temporary file")
 
     def move_to(self, folder: int) -> None:
         """Make the draft a private stray in a folder. It must then get its attribute and be synced again."""

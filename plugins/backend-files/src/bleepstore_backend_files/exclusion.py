@@ -88,7 +88,9 @@ def lift_warning(entry: str, entries: Sequence[str], *, was_recorded: bool) -> s
         if not other.startswith(LIFT) and compiled(other).match(name):
             return f"has no effect, because {other!r} is still excluded: replace it with {LIFT + other!r}"
     if not was_recorded and not lifts_default(entry):
-        return "lifts nothing, because no default or recorded entry has this name: correct or remove it"
+        return "has no effect, because no default or recorded entry has this name: correct or remove it"
     if was_recorded and lifts_default(entry) and name not in DEFAULT:
-        return "also lifts the snapshot folders and bins that it matches: to exclude them, restart without it"
+        return (
+            "also exposes the snapshot and trash folders that it matches: to exclude them, restart without it"
+        )
     return None

@@ -81,7 +81,7 @@ class FolderIdentity:
         if known.is_mount and not now.is_mount and now.inode != known.inode:
             return "is no longer mounted"
         if known.sample:
-            return "is another folder than before and lacks the known files, as if it were not mounted"
+            return "is a different folder from before and lacks the known files, as if it were not mounted"
         return None
 
     def _has_lost_buckets(self) -> bool:

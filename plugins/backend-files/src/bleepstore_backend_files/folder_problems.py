@@ -20,13 +20,13 @@ def find(folder: Folder) -> list[Problem]:
         folder.mounts.hold_lock(again=True)
         places = folder.draft_places()
     except ReadOnly as fault:
-        text = f"All changes of files get 403: {fault}."
+        text = f"All writes fail with 403: {fault}."
         remedy = "Stop one of the two servers, or start it with --read-only."
         return [Problem(kind="folder-in-use", severity="critical", text=text, remedy=remedy)]
     except (NotMounted, OSError):  # a scan reports it
         return []
     if _is_mounted_read_only(folder, places):
-        text = f"All changes of files get 403: {folder.root} is mounted read-only."
+        text = f"All writes fail with 403: {folder.root} is mounted read-only."
         remedy = "Mount it writable, or start the server with --read-only. A disk error can also cause this."
         return [Problem(kind="folder-read-only", severity="warning", text=text, remedy=remedy)]
     problems = []
@@ -42,7 +42,7 @@ def find(folder: Folder) -> list[Problem]:
                     kind="drafts-not-private",
                     subject=readable(place),
                     severity="critical",
-                    text=f"{fault.cause}. Uploads to that folder get 403.",
+                    text=f"{fault.cause}. Uploads to that folder fail with 403.",
                     remedy=fault.remedy,
                 )
             )

@@ -71,14 +71,15 @@ class Mounts:
             hint = "mount the folder if it is not mounted. Otherwise " if self._record.was_marked() else ""
             raise StoreMismatch(
                 f"{self._root} is served by the store {owner}: {hint}use its data directory, or serve the "
-                f"folder read-only. If that store is lost, remove {self._mark_folder}: the files stay"
+                f"folder read-only. If that store is lost, remove {self._mark_folder}: the files are not "
+                "affected"
             )
         if owner != store_id and not fresh and self._has_lost_mark():
             folder = shlex.quote(str(self._mark_folder))
             mark = shlex.quote(str(self._mark))
             raise StoreMismatch(
-                f"{self._root} has no mark of this store: mount the folder. If only the mark was deleted, "
-                f"create it again: `mkdir -p {folder} && echo '{store_id} {self._version}' > {mark}`"
+                f"{self._root} has no marker for this store: mount the folder. If only the marker was "
+                f"deleted, recreate it: `mkdir -p {folder} && echo '{store_id} {self._version}' > {mark}`"
             )
         if self._record.only_bucket() != self._root.bucket:  # the core allows it if there is no bucket
             self._record.update(
@@ -101,7 +102,9 @@ class Mounts:
             self.require()
             self.hold_lock()
         except NotMounted as fault:
-            log.warning("%s: mount the folder. Until then requests get 503: see `bleepstore status`", fault)
+            log.warning(
+                "%s: mount the folder. Until then, requests fail with 503: see `bleepstore status`", fault
+            )
         self._record.update({}, **self._settings())
 
     def hold_lock(self, *, again: bool = False) -> None:
@@ -192,7 +195,7 @@ class Mounts:
 
     def _own_loss(self) -> str | None:
         if not self._has_mark():
-            return f"is not mounted, or its mark {RESERVED}/store was deleted"
+            return f"is not mounted, or its marker {RESERVED}/store was deleted"
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             if stat.S_ISDIR((found := self._root.path.stat()).st_mode):
                 return None if self.identity.is_accepted(found) else self.identity.compare()

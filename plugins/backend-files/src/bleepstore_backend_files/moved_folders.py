@@ -63,7 +63,7 @@ async def remove_empty(
         return ()
     destination = None if moved_to is None else _folder_of(moved_to)
     if moved_to is not None and destination is None:
-        raise Unsupported(f"{moved_to} cannot be a folder, so the empty folders of {name} stay")
+        raise Unsupported(f"{moved_to} cannot be a folder, so the empty folders in {name} were left in place")
     removal = _Removal(folder, top, destination)
     empty = await calls.run_long(name, removal.find)
     refused = {path for path in empty if not await allows(_prefix(path))}
@@ -169,7 +169,9 @@ class _Removal:
                 if walk is None:
                     return
                 if self._is_opened(path):  # the old folder keeps its permissions, for a move back
-                    self.remaining.append(f"{_prefix(path)} (the new folder lets more local users in)")
+                    self.remaining.append(
+                        f"{_prefix(path)} (the new folder is accessible to more local users)"
+                    )
                 elif path not in staying:
                     if path not in refused and self._move(walk, path, is_leaf=path not in parents):
                         continue

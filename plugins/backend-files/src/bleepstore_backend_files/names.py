@@ -32,7 +32,7 @@ Segments: TypeAlias = Sequence[str]
 def bucket_folder(bucket: str) -> Segments:
     """The path of a bucket. Raises Unsupported if the name would lead somewhere else."""
     if not bucket or bucket.startswith(".") or "/" in bucket or "\0" in bucket:
-        raise Unsupported(f"{bucket!r} cannot be the name of a folder for a bucket")
+        raise Unsupported(f"{bucket!r} is not a valid name for a bucket folder")
     return (bucket,)
 
 

@@ -74,7 +74,7 @@ class _Entry:
         lift = shlex.quote(f"--exclude={LIFT}{self._text}")
         text = (
             f"{self._text!r} matches nothing, because {cause}: to exclude {self._example}, use `{options}` "
-            f"instead. If a start has recorded the wrong entry, add `{lift}` once to drop it"
+            f"instead. If an earlier run recorded the wrong entry, add `{lift}` once to drop it"
         )
         return f"storage.files.exclude: {printable(readable(text))}"
 

@@ -69,7 +69,7 @@ class PlainTarget(NativeBackend):
         for segment in name.split("/"):
             path /= segment
             if segment in ("", ".", "..") or re.search(r"[\\:]", segment) or _is_link(path):
-                raise Unsupported(f"{name} is behind a link, or is not the name of a file")
+                raise Unsupported(f"{name} is behind a link, or is not a valid file name")
         return path
 
     def name_of(self, bucket: str, key: str) -> str:
@@ -235,7 +235,7 @@ class _Read(BlobReader):
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while self._at < self._end:
             if not (piece := await self._calls.run(self._name, self._next_piece)):
-                raise BlobMissing(f"{self._name} has become shorter")
+                raise BlobMissing(f"{self._name} was truncated")
             self._at += len(piece)
             yield piece
 

@@ -141,8 +141,8 @@ class Record:
                 self._merge(fields, folders)
             except (ValueError, TypeError, AttributeError, LookupError) as error:
                 text = (
-                    "check that all folders are mounted and that the next start has all names to exclude, "
-                    "and then replace its content with {}"
+                    "check that all folders are mounted and that all exclusions are configured for the next "
+                    "startup, and then replace its content with {}"
                 )
                 raise StoreMismatch(f"{self._file} is damaged: {text}") from error
             self._loaded = state

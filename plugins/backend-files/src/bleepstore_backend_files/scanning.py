@@ -63,7 +63,7 @@ def top_entries(root: Root) -> list[str | Skipped]:
                     Skipped(
                         "unusable",
                         entry.name,
-                        "it is in no bucket: move it into a folder, or use --as-bucket",
+                        "it is not in a bucket: move it into a folder, or use --as-bucket",
                     )
                 )
     return found
@@ -244,14 +244,16 @@ class Scan:
                 return None
             if name.startswith(PARKED):
                 kind = "folder" if name.endswith("/") else "file"
-                cause = f"it is a user's {kind} whose rename was interrupted: do not delete it, but rename it"
+                cause = (
+                    f"it is a user's {kind} whose rename was interrupted: rename it instead of deleting it"
+                )
                 return self._unusable(key, cause)
             is_ours = name == f"{DRAFTS}/" or key == f"{ESCAPED}/"
             return None if is_ours else self._unusable(key or FOLDER_OBJECT, f"{OURS}... is a reserved name")
         if not is_text(name):
             return self._unusable(key, "the name is not UTF-8")
         if len(key) * 4 > longest and len(key.encode()) > longest:
-            return self._unusable(key, f"the path is longer than the {MAX_KEY} bytes of a key")
+            return self._unusable(key, f"the path exceeds the {MAX_KEY}-byte limit for object keys")
         if name.endswith("/"):
             is_wanted = key.startswith((self._prefix, ESCAPED)) or self._prefix.startswith(key)
             return name if is_wanted else None

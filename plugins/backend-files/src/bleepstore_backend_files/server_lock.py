@@ -174,8 +174,8 @@ class ServerLock:
             file = os.open(LOCK, _OPEN, dir_fd=folder)
         except PermissionError:
             raise ReadOnly(
-                f"the user {os.geteuid()} may not open {path}, so another writable server may have the "
-                f"folder. If none runs, remove the file: `rm {shlex.quote(str(path))}`"
+                f"the user {os.geteuid()} cannot open {path}, so another writable server may be using the "
+                f"folder. If none is running, remove the file: `rm {shlex.quote(str(path))}`"
             ) from None
         if not stat.S_ISREG(os.fstat(file).st_mode):
             os.close(file)

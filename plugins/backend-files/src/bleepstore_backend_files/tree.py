@@ -143,10 +143,10 @@ class Walk:
         if found is None:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just removed {path}")
         if not is_spelled(self.folder, name):
-            return Unsupported(f"the file system takes {path} for an existing name with another spelling")
+            return Unsupported(f"the file system treats {path} as an existing name with a different spelling")
         if stat.S_IFMT(found.st_mode) == wanted:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just created {path}")
-        return Unsupported(f"{path} is {kind_of(found.st_mode)}, and a name can be only one thing")
+        return Unsupported(f"{path} is {kind_of(found.st_mode)}, so the name is already taken")
 
     def is_empty(self, *, count_system_files: bool = False) -> bool:
         """Whether the folder has nothing except drafts, system files, and the mark if the bucket has it."""

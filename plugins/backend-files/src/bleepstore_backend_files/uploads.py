@@ -69,7 +69,7 @@ class PartWrite(DraftWrite):
             owner = os.fstat(walk.folder).st_uid
             walk.make(self._folders[2:], 0o700)
             if os.fstat(walk.folder).st_uid != owner:
-                raise BlobMissing(f"{self.blob_name}: another user has replaced the folder of the upload")
+                raise BlobMissing(f"{self.blob_name}: another user has replaced the upload's folder")
             try:
                 self._rename(walk.folder)
             except OSError as error:

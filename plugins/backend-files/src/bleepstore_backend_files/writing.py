@@ -251,7 +251,9 @@ class ObjectWrite(DraftWrite):
             return token
         if misses == ATTEMPTS and os.access(self.draft.name, os.F_OK, dir_fd=self.draft.folder):
             raise Unsupported(f"{self.blob_name}: the file system does not accept this name")  # exFAT: "?"
-        raise Unavailable(f"{self.blob_name}: another program keeps changing the file, or removed the draft")
+        raise Unavailable(
+            f"{self.blob_name}: another program keeps changing the file, or removed the temporary file"
+        )
 
     def _token_after_rename(self, walk: Walk, written: os.stat_result) -> str:
         with after_change(self.blob_name):
@@ -285,7 +287,7 @@ class ObjectWrite(DraftWrite):
         draft.close()
         written = draft.status()
         if not stat.S_ISREG(written.st_mode) or written.st_size != self.size:
-            raise Unavailable(f"{self.blob_name}: another program has changed the draft")
+            raise Unavailable(f"{self.blob_name}: another program has changed the temporary file")
         if old is None and not remove_empty_folders(walk, self._last, self.folder.mounts):
             return None  # something has just taken the name
         if old is not None or not self._link(walk):

@@ -188,5 +188,5 @@ class GcpBackend(GcpBucket):
                 try:
                     await self.calls.run(name, self.delete_at, name, state_of(item))
                 except StorageFault as fault:
-                    log.warning("%s: cannot delete it now, upkeep will try again: %s", name, fault)
+                    log.warning("%s: cannot delete it now, upkeep will retry: %s", name, fault)
         return ()

@@ -63,7 +63,7 @@ class GcpBucket(CloudBackend):
         """Delete an object with this token, if it exists. Runs in a thread."""
         if not token:
             if self.look(name) is not None:
-                raise TokenMismatch(f"{name}: a delete needs the token of the object")
+                raise TokenMismatch(f"{name}: a delete needs the object's token")
             return
         try:
             self.item(name).delete(**at(token), **Attempts(self.section).arguments)
@@ -87,7 +87,7 @@ class GcpBucket(CloudBackend):
         try:
             self.remove(private)
         except ERRORS as error:
-            log.warning("%s: cannot delete it now, upkeep will try again: %s", private, error)
+            log.warning("%s: cannot delete it now, upkeep will retry: %s", private, error)
 
     def look(self, name: str) -> Object | None:
         """The properties of an object, or ``None`` if it does not exist. Runs in a thread."""

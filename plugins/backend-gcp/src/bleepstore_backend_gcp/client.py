@@ -73,7 +73,7 @@ def numbers_of(token: str) -> tuple[int, int]:
     """Generation and metageneration of a token. Raises TokenMismatch if it is not a token of this backend."""
     generation, dot, metageneration = token.partition(".")
     if not (dot and generation.isdecimal() and metageneration.isdecimal()):
-        raise TokenMismatch(f"{token!r} is not a token of Cloud Storage")
+        raise TokenMismatch(f"{token!r} is not a Cloud Storage token")
     return int(generation), int(metageneration)
 
 

@@ -27,14 +27,14 @@ def kms_key_of(target: Target) -> str | None:
     if encryption is None or encryption.algorithm == SSE_S3:
         return None
     if encryption.context is not None:
-        raise EncryptionRefused("Google Cloud Storage has no encryption context: omit it.")
+        raise EncryptionRefused("Google Cloud Storage does not support an encryption context: omit it.")
     key = encryption.kms_key
     if key is None:
         raise EncryptionRefused(
-            f"Google Cloud Storage has no default key for {SSE_KMS}: name a key as {_FORM}."
+            f"Google Cloud Storage has no default key for {SSE_KMS}: specify a key as {_FORM}."
         )
     if _KEY.fullmatch(key) is None or _VERSIONS in key:
-        message = f"The KMS key id must be a key of Cloud KMS, without a version: {_FORM}."
+        message = f"The KMS key id must be a Cloud KMS key without a version: {_FORM}."
         raise EncryptionRefused(message, code="InvalidArgument", status=400)
     return key
 

@@ -91,5 +91,5 @@ def metadata_out(metadata: Mapping[str, str]) -> dict[str, str]:
             raise Unsupported(f"the metadata {name[:40]!r} is too long for Cloud Storage")
         total += sum(lengths)
     if total > METADATA_BYTES:
-        raise Unsupported(f"the metadata has {total} bytes, and Cloud Storage allows {METADATA_BYTES}")
+        raise Unsupported(f"the metadata is {total} bytes, but Cloud Storage allows only {METADATA_BYTES}")
     return dict(metadata)

@@ -50,7 +50,7 @@ class Session:
             self._send(data[self._kept - start :], None if crc is None else (end, crc))
             stalls = stalls + 1 if self._kept == before else 0
             if stalls == _STALLS and self._done is None:
-                raise Unavailable(f"{self._item.name}: the service accepts no more bytes")
+                raise Unavailable(f"{self._item.name}: the service stopped accepting data")
         if crc is not None:
             self._check(end, crc)
 
@@ -90,7 +90,7 @@ class Session:
             found = _RANGE.fullmatch(answer.headers.get("range", ""))
             kept = int(found[1]) + 1 if found else 0
             if kept < self._kept:
-                raise BackendFailed(f"{self._item.name}: the service has lost bytes of the upload")
+                raise BackendFailed(f"{self._item.name}: the service has lost part of the upload")
             self._kept = kept
         elif answer.status_code in FORGOTTEN:
             raise Unavailable(f"{self._item.name}: the service has ended the upload session")
@@ -100,7 +100,7 @@ class Session:
     def _check(self, size: int, crc: int) -> None:
         done = self._done
         if done is None or int(done["size"]) != size or decoded(done.get("crc32c")) != crc:
-            raise Damaged(f"{self._item.name}: the service stored other bytes than it received")
+            raise Damaged(f"{self._item.name}: the service stored data that differs from what was sent")
 
     @property
     def generation(self) -> int:

@@ -29,10 +29,10 @@ ONLY_LOCAL = "The console does not know the public address: this one works only 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--endpoint", required=True, metavar="URL", help="URL of an S3 server")
     parser.add_argument(
-        "--region", default="us-east-1", help="region for which requests are signed (default: us-east-1)"
+        "--region", default="us-east-1", help="region used to sign requests (default: us-east-1)"
     )
     parser.add_argument(
-        "--port", type=int, default=PORT, help=f"port on {HOST}; 0: a free one (default: {PORT})"
+        "--port", type=int, default=PORT, help=f"port on {HOST}; 0 picks a free port (default: {PORT})"
     )
 
 

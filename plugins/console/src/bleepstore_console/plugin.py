@@ -49,7 +49,7 @@ class ConsolePlugin:
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         """The console of another server."""
-        help_ = "open the console of any S3 server on this machine"
+        help_ = "run the web console locally for any S3 server"
         return (
             CommandSpec(
                 name="console",

@@ -97,7 +97,7 @@ def test_lines_that_the_target_refuses_are_dropped_and_counted(
     else:
         s3.put_object(Bucket="logs", Key="the only one")
     s3.put_object(Bucket="photos", Key="key")
-    server.wait_with_output(lambda: "dropped 1 lines of access logs: bucket logs " in server.err, "error")
+    server.wait_with_output(lambda: "dropped 1 access log lines: bucket logs " in server.err, "error")
     assert s3.head_object(Bucket="photos", Key="key")["ContentLength"] == 0
     with urlopen(f"http://127.0.0.1:{server.port}/_bleepstore/metrics") as page:
         assert re.search(r"\nbleepstore_dropped_log_lines_total [12]\.0\n", page.read().decode())

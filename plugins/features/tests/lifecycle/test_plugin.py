@@ -42,4 +42,4 @@ async def test_paused_task_reports_the_setting(services):
     task = asyncio.ensure_future(background.run(paused))
     await asyncio.sleep(0)
     task.cancel()
-    assert "paused by the setting lifecycle.paused" in paused.reports["lifecycle"]
+    assert "paused by the lifecycle.paused setting" in paused.reports["lifecycle"]

@@ -152,8 +152,16 @@ def test_walk_reads_only_the_shortest_prefixes():
     [
         (ParsedLifecycleRule("r", days=3), Version("k"), "removes it at 1970-01-0"),
         (ParsedLifecycleRule("r", days=3, prefix="a/"), Version("k"), "the key must begin with 'a/'"),
-        (ParsedLifecycleRule("r", days=3, larger=9), Version("k", size=9), "more than 9 bytes, and has 9"),
-        (ParsedLifecycleRule("r", days=3, smaller=9), Version("k", size=9), "less than 9 bytes, and has 9"),
+        (
+            ParsedLifecycleRule("r", days=3, larger=9),
+            Version("k", size=9),
+            "larger than 9 bytes, but its size is 9",
+        ),
+        (
+            ParsedLifecycleRule("r", days=3, smaller=9),
+            Version("k", size=9),
+            "smaller than 9 bytes, but its size is 9",
+        ),
         (
             ParsedLifecycleRule("r", days=3, tags=frozenset({("a", "1")})),
             Version("k"),

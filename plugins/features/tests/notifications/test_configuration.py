@@ -160,7 +160,7 @@ async def test_misspelled_filter_is_refused(house: Any, targets: RecordingTarget
     ("rules", "message"),
     [
         ([rule(event=f"s3:ObjectCreated:{n}") for n in range(101)], "at most 100"),
-        ([rule(more=f"<Id>{'i' * 256}</Id>")], "more than 255 characters"),
+        ([rule(more=f"<Id>{'i' * 256}</Id>")], "longer than 255 characters"),
         ([rule().replace("<Event>s3:ObjectCreated:*</Event>", "")], "MalformedXML"),
         (
             [

@@ -150,8 +150,8 @@ async def test_target_that_was_down_gets_all_messages_by_itself(
         await wait_for_empty_backlog(services)
     assert sorted(recorder.keys, key=int) == [f"{n}" for n in range(40)]
     messages = logged(caplog)
-    assert messages[0] == "notification target jobs does not work, will try again: nobody listens"
-    assert messages[1].startswith("notification target jobs works again after ")
+    assert messages[0] == "notification target jobs is failing, will retry: nobody listens"
+    assert messages[1].startswith("notification target jobs recovered after ")
     state = read_states(services)["jobs"]
     assert (state.delivered, state.answer, state.failing_since) == (40, "accepted", None)
 

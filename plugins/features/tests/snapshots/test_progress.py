@@ -30,5 +30,5 @@ def test_terminal_shows_each_state_until_the_copy_is_ready(capsys, monkeypatch):
 
 def test_failed_poll_says_that_the_server_continues():
     server = Mock(**{"call.side_effect": CommandFailed("AccessDenied")})
-    with pytest.raises(CommandFailed, match=r"continues the snapshot monday.*AccessDenied"):
+    with pytest.raises(CommandFailed, match=r"is still creating the snapshot monday.*AccessDenied"):
         progress.wait_until_ready(server, state(1, 1), "snapshot")

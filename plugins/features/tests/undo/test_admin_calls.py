@@ -236,9 +236,9 @@ async def test_invalid_undo_is_refused_with_the_reason(client: Client) -> None:
     for reply, status, message in (
         (await client.undo(now + timedelta(hours=1)), 400, "is in the future"),
         (await client.undo(now - timedelta(days=1)), 400, "did not exist at"),
-        (await client.undo(now.replace(tzinfo=None)), 400, "offset from UTC"),
-        (await client.undo("yesterday"), 400, "offset from UTC"),
-        (await client.undo(7), 400, "offset from UTC"),
+        (await client.undo(now.replace(tzinfo=None)), 400, "UTC offset"),
+        (await client.undo("yesterday"), 400, "UTC offset"),
+        (await client.undo(7), 400, "UTC offset"),
         (await client.undo(now, prefix=None), 400, "prefix must be a string"),
         (await client.undo(now, dry_run="no"), 400, "dry_run must be true or false"),
         (await client.undo(now, bucket="none"), 404, "bucket does not exist"),

@@ -61,7 +61,7 @@ def test_printed_times_and_durations_are_accepted(now):
     ("words", "message"),
     [
         ("photos", "--at TIME, --to TIME, --snapshot NAME or BUCKET@NAME"),
-        ("photos/a@monday", "name the state"),
+        ("photos/a@monday", "specify the state"),
         ("photos@", "photos@: expected BUCKET@NAME"),
         ("@monday", "@monday: expected BUCKET@NAME"),
         ("photos@monday --at 1h", "photos@monday and --at 1h: specify only one"),
@@ -134,7 +134,7 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
         assert listing(s3) == before
         assert s3.get_object(Bucket="photos", Key="cats/000")["Metadata"] == {"n": "0"}
         assert s3.head_object(Bucket="photos", Key="cats/film", PartNumber=2)["ContentLength"] == 1
-        assert "no object is different" in run(*command)[1]
+        assert "no objects differ" in run(*command)[1]
 
         s3.create_bucket(Bucket="plain")
         code, _, err = run("undo", "plain", "--endpoint", server.endpoint, "--to", "0s")
@@ -178,7 +178,7 @@ def test_undo_at_a_listed_time_exits_with_1_if_objects_are_denied(run, monkeypat
         command = ("undo", "photos", "--at", listed, *endpoint)
         assert run(*command)[:2] == (
             0,
-            f"photos at {listed}:\n" + "\n".join(["no object is different\n"] * 2),
+            f"photos at {listed}:\n" + "\n".join(["no objects differ\n"] * 2),
         )
         reader = json.loads(run("user", "add", "anna", "--rights", "read-only", "--json", *endpoint)[1])
         wait_for(lambda: format_time(datetime.now().astimezone()) != listed)

@@ -318,7 +318,7 @@ async def test_undo_sends_events_and_waits_for_sinks(store, services, bucket, un
     monkeypatch.setattr(services.settings.events, "backlog", 4)
     for key in ("a", "b"):
         await store.put(bucket, key)
-    with pytest.raises(Stopped, match="wait for sink"):
+    with pytest.raises(Stopped, match="are waiting for sink"):
         await run(undo(time))
 
 

@@ -69,7 +69,9 @@ async def change_access_key(call: Call) -> Result:
     is_new = secret is not None and (old is None or not old.matches(secret.reveal()))
     if is_new or limits != (key.expires, key.policy):
         if key.configured:
-            text = f"The access key {key.id} is from the server's configuration (users): change it there."
+            text = (
+                f"The access key {key.id} is defined in the server's configuration (users): change it there."
+            )
             raise IamError("UnmodifiableEntity", text)
         call.put_body(key_document(key.id), user.name.encode())  # ends its sessions
     if is_new:
@@ -104,13 +106,15 @@ def _set_labels(call: Call, key: KeyRecord) -> None:
     key.name = call.parameters.get("Name", key.name)
     key.description = call.parameters.get("Description", key.description)
     if any(len(text) > MAX_LABEL or not text.isprintable() for text in (key.name, key.description)):
-        text = f"The name and the description of a key must be one line of at most {MAX_LABEL} characters."
+        text = (
+            f"An access key's name and description must each be one line of at most {MAX_LABEL} characters."
+        )
         raise IamError("ValidationError", text)
 
 
 def _check_policy_sizes(keys: Sequence[KeyRecord]) -> None:
     if sum(len(key.policy) for key in keys) > MAX_KEY_POLICIES:
-        text = f"The policies of all keys of a user together may have at most {MAX_KEY_POLICIES} characters."
+        text = f"The policies on a user's access keys may total at most {MAX_KEY_POLICIES} characters."
         raise IamError("LimitExceeded", text)
 
 
@@ -130,7 +134,10 @@ def _expiration(call: Call) -> int | None:
     if expires is None:
         raise IamError("ValidationError", "Expiration must be a time such as 2030-01-31T12:00:00Z.")
     if expires <= call.x.now:
-        raise IamError("ValidationError", f"Expiration must be in the future: it is {iso_time(call.x.now)}.")
+        raise IamError(
+            "ValidationError",
+            f"Expiration must be in the future: the current time is {iso_time(call.x.now)}.",
+        )
     return expires
 
 

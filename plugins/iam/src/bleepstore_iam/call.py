@@ -120,7 +120,7 @@ class Call:
         """The maximum length of the page. Raises IamError ValidationError."""
         text = self.parameters.get("MaxItems", "100")
         if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= MAX_ITEMS):
-            raise IamError("ValidationError", f"MaxItems must be 1 to {MAX_ITEMS}.")
+            raise IamError("ValidationError", f"MaxItems must be between 1 and {MAX_ITEMS}.")
         return int(text)
 
     def page(self, element: str, items: Mapping[str, Any]) -> dict[str, Any]:
@@ -175,7 +175,10 @@ class Call:
         """
         found = await self.get(kind, name)
         if isinstance(found, ConfiguredUser):
-            text = f"{found.name} is an account of the server's configuration (auth.users): change it there."
+            text = (
+                f"{found.name} is an account defined in the server's configuration (auth.users): change it "
+                "there."
+            )
             raise IamError("UnmodifiableEntity", text)
         self.keep(found)
         return found

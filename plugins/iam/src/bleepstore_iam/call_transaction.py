@@ -53,7 +53,7 @@ class Transaction:
         """
         identity = self._x.authentication.identity = await renewed_identity(self._x)
         if extra:
-            identity = _with_policy(identity, PolicyText("the rights for this call", extra))
+            identity = _with_policy(identity, PolicyText("the permissions for this call", extra))
         x = copy(self._x)
         x.operation = operation_of("iam", action, x.method)
         x.authentication = Authentication(identity=_with_own_keys(identity) if own_keys else identity)
@@ -97,5 +97,5 @@ def _with_own_keys(identity: Identity) -> Identity:
     resources = [f"{account}:user/{user.name}", f"{account}:user/*/{user.name}"]
     statement = {"Effect": "Allow", "Action": OWN_KEY_ACTIONS, "Resource": resources}
     document = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-    policies = (*user.policies, PolicyText("the right to manage own keys", document))
+    policies = (*user.policies, PolicyText("the permission to manage one's own access keys", document))
     return replace(identity, user=replace(user, policies=policies))

@@ -46,5 +46,8 @@ def fixed_refusal(identity: Identity, action: str) -> str | None:
     if action == "s3:createjob":
         return "temporary credentials cannot create a job or add tasks"
     if action in _LASTING_CONFIGURATIONS:
-        return f"temporary credentials cannot configure {_LASTING_CONFIGURATIONS[action]}, only remove that"
+        return (
+            f"temporary credentials cannot configure {_LASTING_CONFIGURATIONS[action]}, only remove the "
+            "configuration"
+        )
     return None

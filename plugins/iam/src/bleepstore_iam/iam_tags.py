@@ -19,7 +19,7 @@ def set_tags(call: Call, tags: dict[str, str]) -> None:
     for key, value in zip(call.listed("Tags", "Key"), call.listed("Tags", "Value"), strict=False):
         if not 1 <= len(key) <= 128 or len(value) > 256:
             raise IamError(
-                "InvalidInput", "A tag has a key of 1 to 128 characters, and a value of up to 256."
+                "InvalidInput", "A tag key must be 1 to 128 characters long, and a tag value at most 256."
             )
         tags[key] = value
     if len(tags) > MAX_TAGS:

@@ -23,7 +23,7 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
         if sum(map(len, entity.policies.values())) > MAX_INLINE_POLICIES:
             raise IamError(
                 "LimitExceeded",
-                f"All inline policies together may have at most {MAX_INLINE_POLICIES} characters.",
+                f"Inline policies may total at most {MAX_INLINE_POLICIES} characters.",
             )
         check_user_policy(document, call.x.services.dialect)
 

@@ -27,14 +27,14 @@ class IamPlugin:
     commands = (
         CommandSpec(
             name="user",
-            help="manage users of a running server and their keys, or get temporary keys",
+            help="manage users and access keys on a running server, or get temporary credentials",
             module="bleepstore_iam.commands",
             group="Users and encryption",
             examples=(
-                "bleepstore user add kim --rights read-write:photos  # prints the first key of the user",
+                "bleepstore user add kim --rights read-write:photos  # prints the user's first access key",
                 "bleepstore user list",
-                "bleepstore user key kim --expires 30d  # a further key",
-                "bleepstore user session --rights read-only:photos --for 1h  # temporary keys",
+                "bleepstore user key kim --expires 30d  # an additional key",
+                "bleepstore user session --rights read-only:photos --for 1h  # temporary credentials",
                 "bleepstore user remove kim",
             ),
         ),

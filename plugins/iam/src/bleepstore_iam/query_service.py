@@ -107,7 +107,7 @@ class QueryService(Service):
         try:
             parameters = await _parameters(body)
         except ValueError as error:
-            raise IamError("ValidationError", "The request body is not a form in UTF-8.") from error
+            raise IamError("ValidationError", "The request body is not UTF-8 form data.") from error
         if self._name == "sts":  # MinIO's client for Java sends the parameters in the query
             parameters = {**x.query, **parameters}
         name = parameters.get("Action", "")

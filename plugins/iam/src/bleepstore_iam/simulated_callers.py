@@ -83,5 +83,8 @@ async def _why_unusable(call: Call, access_key: str) -> str:
     if user.disabled:
         return f"user {user.name} is disabled"
     if any(key.id == access_key and key.active for key in user.keys):
-        return f"auth.key_file does not have the key for the access key {access_key} of user {user.name}"
+        return (
+            f"auth.key_file does not contain the key needed to verify access key {access_key} of user "
+            f"{user.name}"
+        )
     return f"the access key {access_key} of user {user.name} is disabled"

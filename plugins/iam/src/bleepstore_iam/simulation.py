@@ -102,9 +102,7 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
     }
     policies, boundaries = texts.values()
     if sum(len(text.document) for text in (*policies, *boundaries)) > MAX_POLICIES:
-        raise IamError(
-            "ValidationError", f"The policies may have at most {MAX_POLICIES} characters together."
-        )
+        raise IamError("ValidationError", f"The policies may total at most {MAX_POLICIES} characters.")
     if len(boundaries) > 1:
         raise IamError("InvalidInput", "A user can have only one permissions boundary.")
     for text in (*policies, *boundaries):
@@ -126,7 +124,7 @@ async def _results(call: Call, caller: SimulatedCaller, *, whole: bool) -> Resul
     actions = call.listed("ActionNames")
     resources = call.listed("ResourceArns") or ["*"]
     if len(actions) * len(resources) > MAX_PAIRS:
-        raise IamError("ValidationError", f"ActionNames and ResourceArns may make at most {MAX_PAIRS} pairs.")
+        raise IamError("ValidationError", f"ActionNames and ResourceArns may form at most {MAX_PAIRS} pairs.")
     document = call.parameters.get("ResourcePolicy")
     drafts = None if document is None else BucketDrafts(document)
     results = []
@@ -179,7 +177,7 @@ async def _as_request(
         decision, rule = await _policies_alone(call, identity, action, resource, facts)
     if service == "sts" and not identity.anonymous:
         if name == "getcalleridentity":
-            return "allowed", "all keys may ask for their identity"
+            return "allowed", "any caller may request its own identity"
         if decision == "implicitDeny" and name in _NEW_SESSIONS:
             decision = "allowed"
             rule = "a session needs no permission, and no policy denies it"

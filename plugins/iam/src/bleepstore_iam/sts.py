@@ -62,7 +62,10 @@ async def assume_role(call: Call) -> Result:
 
 async def get_session_token(call: Call) -> Result:
     if call.parameters.get("Policy") or _policy_arns(call):
-        raise IamError("ValidationError", "GetSessionToken takes no policy: use AssumeRole to narrow rights.")
+        raise IamError(
+            "ValidationError",
+            "GetSessionToken does not accept a policy: use AssumeRole to limit permissions.",
+        )
     reply, _ = await _new_session(call, Claims(call.x.now), TOKEN_SECONDS)
     return {"Credentials": reply["Credentials"]}
 
@@ -113,7 +116,9 @@ def _name(call: Call, parameter: str) -> str:
     """The checked name of a session. Raises IamError ValidationError."""
     name = call.parameters.get(parameter, "")
     if not NAME.fullmatch(name):
-        raise IamError("ValidationError", f"{parameter} must have 1 to 64 letters, digits or any of _+=,.@-")
+        raise IamError(
+            "ValidationError", f"{parameter} must consist of 1 to 64 letters, digits or any of _+=,.@-"
+        )
     return name
 
 
@@ -121,7 +126,7 @@ def _duration(call: Call, default: int, maximum: int) -> int:
     """The checked parameter ``DurationSeconds``. Raises IamError ValidationError."""
     text = call.parameters.get("DurationSeconds") or str(default)
     if not (text.isascii() and text.isdecimal() and len(text) < 10 and MIN_SECONDS <= int(text) <= maximum):
-        raise IamError("ValidationError", f"DurationSeconds must be {MIN_SECONDS} to {maximum}.")
+        raise IamError("ValidationError", f"DurationSeconds must be between {MIN_SECONDS} and {maximum}.")
     return int(text)
 
 
@@ -132,13 +137,13 @@ def _policy(call: Call) -> str:
     document = without_mark(call.parameters["Policy"])
     policy = compact(read_root(document.encode())) if len(document) <= MAX_POLICY_TEXT else document
     if len(policy) > MAX_POLICY:
-        text = f"The session policy has {len(policy)} characters, and may have at most {MAX_POLICY}."
+        text = f"The session policy has {len(policy)} characters, but the limit is {MAX_POLICY}."
         raise IamError("PackedPolicyTooLarge", text)
     try:
         policy.encode()
     except UnicodeEncodeError:
         raise IamError(
-            "MalformedPolicyDocument", "The policy has an escape that is not a character."
+            "MalformedPolicyDocument", "The policy contains an escape sequence that is not a valid character."
         ) from None
     policy = compact(_adapted_policy(read_root(policy.encode())))
     if (dialect := call.x.services.dialect) is None:

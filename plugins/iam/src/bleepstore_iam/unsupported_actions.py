@@ -27,7 +27,7 @@ ACCOUNT_LISTS = {
 }
 """Actions that return an empty list for the account, with the element of the list."""
 ROLE_ACTIONS = ("GetRole", "ListAttachedRolePolicies", "ListRolePolicies")
-NO_ROLES = "This server has no roles. AssumeRole accepts any RoleArn, and gives the rights of the caller."
+NO_ROLES = "This server has no roles. AssumeRole accepts any RoleArn and grants the caller's permissions."
 
 
 def _nothing(element: str) -> Action:

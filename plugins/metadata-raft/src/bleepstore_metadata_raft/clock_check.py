@@ -68,8 +68,8 @@ class ClockCheck:
         if error and not self.fault:
             way = "behind" if error > 0 else "ahead of"
             difference = seconds_in_words(round(abs(error) / 1000))
-            self.fault = f"the clock of this node is {difference} {way} the clocks of most other nodes"
+            self.fault = f"this node's clock is {difference} {way} the clocks of most other nodes"
             log.error("%s; it is out of service until its clock is correct: check NTP", self.fault)
         elif self.fault and not error:
-            log.warning("the clock of this node agrees with those of the other nodes again")
+            log.warning("this node's clock is back in sync with the other nodes")
             self.fault = ""

@@ -38,8 +38,8 @@ READ_AT_START = ("buckets", "bucket_documents", "iam", "usage", "intents")
 START_TIMEOUT = 5.0
 """Seconds for which a starting node with damage waits until a copy begins."""
 DAMAGED = (
-    "{path}: is damaged; if this node is a member of a cluster, start it while another member runs, and it "
-    "copies the metadata; otherwise use `bleepstore salvage DIR NEW`"
+    "{path}: is damaged; if this node is a member of a cluster, start it while another member is running, "
+    "and it will copy the metadata; otherwise use `bleepstore salvage DIR NEW`"
 )
 NO_COPY = (
     "Start the nodes that are down: this node then copies the database automatically. If all nodes have this "
@@ -75,7 +75,7 @@ async def open_or_set_aside(database: Path, open_writer: Callable[[], Awaitable[
 
 
 def _set_aside(database: Path) -> None:
-    log.error("%s is damaged; this node gets the metadata from the other nodes again", database)
+    log.error("%s is damaged; this node will copy the metadata from the other nodes", database)
     target = damaged_path(database)
     for suffix in ("-wal", "-shm", "-folded", ""):
         with contextlib.suppress(FileNotFoundError):
@@ -113,11 +113,11 @@ class DatabaseRepair:
             try:
                 await self._repair()
             except StorageFault as fault:
-                log.warning("the metadata of this node is damaged, and is not replaced yet: %s", fault)
+                log.warning("this node's metadata is damaged and has not been replaced yet: %s", fault)
                 self._copy_at = monotonic() + self._backoff.next_delay()
                 self._report_waiting()
             except Exception:
-                log.exception("the metadata of this node cannot be checked for damage; trying again")
+                log.exception("cannot check this node's metadata for damage; retrying")
 
     async def _repair(self) -> None:
         writer = self._writer
@@ -149,7 +149,7 @@ class DatabaseRepair:
                 self._problems.record(replace(problem, text=text, remedy=NO_COPY))
 
     def _resolve(self) -> None:
-        log.warning("the damaged metadata of this node was replaced by that of the other nodes")
+        log.warning("this node's damaged metadata was replaced by a copy from another node")
         self._problems.resolve(HIDDEN_DAMAGE)
         self._problems.resolve(DAMAGED_METADATA)
         self._writer.follower.has_replaced_damage = False

@@ -96,8 +96,8 @@ FOUNDING_TIME = 20.0
 """Seconds after which a new log is overdue, and the node tells ``cluster status`` what it waits for."""
 REMOVAL_ATTEMPTS = 8
 """Number of times that the removal of a member is proposed, every :data:`POLL_INTERVAL`."""
-CUT_OFF = "this node has no contact with the other nodes and may lack their writes; check the network"
-STOPPED = "this node cannot follow the cluster's log; `bleepstore status` has the reason and the remedy"
+CUT_OFF = "this node has no contact with the other nodes and may be missing their writes; check the network"
+STOPPED = "this node cannot follow the Raft log; `bleepstore status` shows the cause and the fix"
 PROCESS = re.compile(r"\d+-[0-9a-f]+")
 """The name of a process within its node."""
 
@@ -295,11 +295,9 @@ class RaftEngine(SqliteEngine):
                         await self._log.adapt_copies(servers)
                         await self._log_zones.spread(self._log, self._roster)
             except LogUnavailable as error:
-                log.debug("the log cannot be truncated now: %s", error)
+                log.debug("cannot truncate the Raft log right now: %s", error)
             except Exception:
-                log.exception(
-                    "the members or the length of the cluster's log cannot be checked; trying again"
-                )
+                log.exception("cannot check the membership or length of the Raft log; retrying")
 
     async def _read_members(self) -> None:
         self._roster.load(json.loads(await self._read_note(CLUSTER)))
@@ -363,12 +361,12 @@ class RaftEngine(SqliteEngine):
         serving = self._roster.serving
         return (
             *await super().measures(),
-            Measure(name="members", value=len(members), help="Nodes of the cluster."),
+            Measure(name="members", value=len(members), help="Nodes in the cluster."),
             Measure(name="members_in_service", value=len(serving), help="Nodes that are in service."),
             Measure(
                 name="lag_entries",
                 value=self._horizon.lag,
-                help="Entries of the log that other nodes have applied and this node has not.",
+                help="Raft log entries that other nodes have applied and this node has not.",
             ),
         )
 
@@ -465,7 +463,7 @@ class RaftEngine(SqliteEngine):
 
         peers = ", ".join(sorted(await self.other_addresses()) or self._cluster.peers)
         needs = "three nodes" if self.log_role is LogRole.CLUSTERED else "the node that keeps it"
-        return f"it has not read the cluster's log yet, which needs {needs}; its peers are {peers or 'none'}"
+        return f"it has not read the Raft log yet, which needs {needs}; its peers are {peers or 'none'}"
 
     def _make_writer(
         self, connection: sqlite3.Connection, reserve: DiskReserve, checkpoints: Checkpoints
@@ -630,7 +628,7 @@ class RaftEngine(SqliteEngine):
 
         if self.membership.in_service(node):
             raise Unavailable("the node is in service: stop it first")
-        raise Unavailable("the cluster's log accepts no entries now; try again later")
+        raise Unavailable("the Raft log is not accepting entries; try again later")
 
     async def is_alive(self, holder: str) -> bool:
         """Whether a process of any node is alive.
@@ -667,5 +665,5 @@ class RaftEngine(SqliteEngine):
     async def is_alive_here(self, process: str) -> bool:
         """Whether a process of this node is alive. Raises ValueError if the name is invalid."""
         if PROCESS.fullmatch(process) is None:
-            raise ValueError("not the name of a process")
+            raise ValueError("invalid process name")
         return await super().is_alive(process)

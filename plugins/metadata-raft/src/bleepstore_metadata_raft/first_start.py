@@ -34,22 +34,25 @@ from bleepstore_metadata_raft.start_check import StartCheck
 from bleepstore_metadata_raft.start_wait import StartWait
 from bleepstore_metadata_raft.waiting_server import WaitingServer
 
-SEVERAL_STORES = "the nodes at {addresses} belong to different stores; stop those that it must not join"
-NO_LOG_SERVER = (
-    "the nodes at {addresses} have a store, but no server of its log answers; start the nodes that are down. "
-    "If this node had the only copy of the log on a lost disk, see `bleepstore cluster leave --help`"
+SEVERAL_STORES = (
+    "the nodes at {addresses} belong to different stores; stop the nodes of the stores that this node should "
+    "not join"
 )
-SILENT = "a new store needs all nodes in cluster.peers, and there is no answer from {peers}"
-SAME_NODE = "{peers} in cluster.peers lead to the same node; correct or remove one of them"
+NO_LOG_SERVER = (
+    "the nodes at {addresses} have a store, but none of its log servers responds; start the nodes that are "
+    "down. If this node had the only copy of the log on a lost disk, see `bleepstore cluster leave --help`"
+)
+SILENT = "a new store needs all nodes in cluster.peers, but there is no answer from {peers}"
+SAME_NODE = "{peers} in cluster.peers point to the same node; correct or remove one of them"
 UNDECIDED = "the nodes at {addresses} have not heard from all of their cluster.peers yet"
 OTHER_PROPOSAL = (
-    "this node counts {nodes}, and the nodes at {addresses} count others; each node must have all others in "
-    "cluster.peers"
+    "this node counts {nodes}, but the nodes at {addresses} count a different set; each node must list all "
+    "the others in cluster.peers"
 )
 SAME_ID = "cluster.node_id: the node at {address} also has the id {id}; give each node its own id"
 OTHER_DATA = (
-    "this node and the node at {address} have different data, and a cluster begins with one store; start all "
-    "nodes but one with an empty data directory"
+    "this node and the node at {address} have different data, but a cluster must start from one store; start "
+    "all nodes but one with an empty data directory"
 )
 
 

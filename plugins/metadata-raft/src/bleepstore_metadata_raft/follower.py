@@ -174,7 +174,7 @@ class Follower:
                 except (LogTruncated, BaseMissing, sqlite3.DatabaseError) as error:
                     if isinstance(error, sqlite3.DatabaseError) and not is_damage(error):
                         raise
-                    log.warning("this node copies the metadata of another node: %s", error)
+                    log.warning("this node is copying the metadata from another node: %s", error)
                     await self._wait_for_copy(error)
                     if is_damage(error):
                         self.has_replaced_damage = True
@@ -269,7 +269,7 @@ class Follower:
                         raise
 
                     if not has_warned:
-                        log.warning("this node cannot apply the cluster's log now, trying again: %s", error)
+                        log.warning("this node cannot apply the Raft log, retrying: %s", error)
                         has_warned = True
                     if is_full:
                         await self._free_disk_space()

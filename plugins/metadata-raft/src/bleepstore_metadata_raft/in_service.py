@@ -51,7 +51,8 @@ BACKOFF_RESET = 600_000
 COPIED_DISK_BEATS = 3
 """This many beats of an earlier run after the first beat of this one prove that the earlier run is alive."""
 COPIED_DISK = (
-    "another server runs with a copy of this node's disk; stop it, or start this node with an empty directory"
+    "another server is running with a copy of this node's disk; stop it, or start this node with an empty "
+    "directory"
 )
 
 Note = dict[str, Any]

@@ -88,7 +88,7 @@ async def _get_without_common_leader(
         server, entries = await _get_directly(client, stream, indexes, seconds)
         if server == cluster.leader:
             return entries
-    raise LogUnavailable("the leader of the log does not answer")
+    raise LogUnavailable("the Raft leader is not responding")
 
 
 async def _get_directly(
@@ -117,7 +117,7 @@ async def _get_directly(
             elif "Status" in headers:
                 status = headers["Status"]
                 if status not in ("204", "404"):
-                    raise LogUnavailable(f"a direct get was answered with the status {status}")
+                    raise LogUnavailable(f"a direct get returned status {status}")
             elif int(headers["Nats-Sequence"]) == indexes.start + len(entries):  # a batch skips lost entries
                 entries.append(message.data)
     finally:

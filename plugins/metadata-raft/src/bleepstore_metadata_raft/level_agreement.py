@@ -53,8 +53,8 @@ class LevelAgreement:
         while self._replica.level < level:
             if clock() > end:
                 raise MetadataBusy(
-                    "not every node of the cluster supports this: one has an older release or does not "
-                    "answer; see `bleepstore cluster status`"
+                    "not every node of the cluster supports this: one has an older release or is not "
+                    "responding; see `bleepstore cluster status`"
                 )
             await asyncio.sleep(POLL_INTERVAL)
 

@@ -35,8 +35,8 @@ IDLE_INTERVAL = 1.0
 SHORT_ANSWERS = 50
 """Number of checks after which a short log counts as shortened. A leader that was just replaced also reports
 a short log, but only until it misses the heartbeats of the other servers."""
-AHEAD = "the cluster's log has lost entries: it ends with entry {last}, and this node has applied {index}"
-DIFFERS = "the cluster's log has lost entries: its entry {index} is not the one that this node has applied"
+AHEAD = "the Raft log has lost entries: it ends with entry {last}, but this node has applied {index}"
+DIFFERS = "the Raft log has lost entries: its entry {index} is not the one that this node has applied"
 
 
 class _Report(NamedTuple):

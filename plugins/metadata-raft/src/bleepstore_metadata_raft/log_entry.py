@@ -85,7 +85,7 @@ class Entry:
                 writer, number, bare, note = decode(data)
                 commands = tuple(map(_whole, bare))
         except (KeyError, TypeError, ValueError) as error:
-            raise Undecodable(f"not an entry of a cluster's log: {error}") from error
+            raise Undecodable(f"not a Raft log entry: {error}") from error
         return cls(writer, number, commands, note, sha256(data).digest())
 
 

@@ -31,8 +31,9 @@ ASK_INTERVAL = 10.0
 POSTGRES_EXTRA_BYTES = 10 * 1024**3
 """Maximum bytes that holds add to a log in PostgreSQL, whose free space the nodes cannot measure."""
 REMEDY = (
-    "Free space on the disks of the log, or write less until the node is in service. If PostgreSQL keeps the "
-    "log and has enough space, raise cluster.log_bytes. The node tries again automatically."
+    "Free up space on the disks that hold the Raft log, or write less until the node is in service. If "
+    "PostgreSQL stores the log and has enough space, raise cluster.log_bytes. The node retries "
+    "automatically."
 )
 
 log = logging.getLogger("bleepstore.cluster")
@@ -76,9 +77,9 @@ class HoldLimit:
             try:
                 await self.check()
             except LogUnavailable as error:
-                log.debug("the space for the log cannot be checked now: %s", error)
+                log.debug("cannot check the free space for the Raft log: %s", error)
             except Exception:
-                log.exception("the space for the cluster's log cannot be checked; trying again")
+                log.exception("cannot check the free space for the Raft log; retrying")
 
     async def check(self) -> None:
         """Measure the disk of this node, and decide on each hold. Raises LogUnavailable, OSError."""
@@ -104,13 +105,13 @@ class HoldLimit:
         """Keep the log for these nodes, unless there is a shortage of space."""
         if shortage:
             for node in sorted(nodes - self._refused):
-                log.warning("the cluster's log is no longer kept for node %s: %s", node, shortage)
+                log.warning("the Raft log is no longer kept for node %s: %s", node, shortage)
             self._reasons |= dict.fromkeys(nodes, shortage)
             self._kept = set()
             self._refused = nodes
         else:
             for node in sorted(nodes - self._kept):
-                log.info("the cluster's log grows beyond cluster.log_bytes while node %s catches up", node)
+                log.info("the Raft log is growing beyond cluster.log_bytes while node %s catches up", node)
             self._kept = nodes
             self._refused = set()
 
@@ -119,7 +120,7 @@ class HoldLimit:
         reports = self._holds.reports()
         # A log server with a full disk may not answer the leader, and is then not among the keepers.
         if any(report.is_log_full for report in reports.values()):
-            return "a disk of the log is full"
+            return "a disk that holds the log is full"
         if not status.copies and status.size > self._size + POSTGRES_EXTRA_BYTES:
             return f"the log in PostgreSQL exceeds cluster.log_bytes by {format_bytes(POSTGRES_EXTRA_BYTES)}"
         keepers = {node: report for node, report in reports.items() if node in status.keepers}
@@ -156,8 +157,8 @@ class HoldLimit:
             return
         for node, reason in sorted(self._reasons.items()):
             text = (
-                f"The cluster has stopped keeping its log for node {node}: {reason}. The node must copy the "
-                "metadata again, and may not enter service under this load."
+                f"The cluster has stopped retaining the Raft log for node {node}: {reason}. The node must "
+                "copy the metadata again, and may not enter service under this load."
             )
             yield Problem(kind="log-not-kept", subject=node, severity="warning", text=text, remedy=REMEDY)
 

@@ -34,12 +34,12 @@ ASK_INTERVAL = 1.0
 """Seconds between two questions to the other nodes, while this node is not in service."""
 SOURCE_TIMEOUT = 20.0
 """Seconds after which a node reports that it needs a copy and that no node is in service."""
-OTHER_AHEAD = "the cluster's log has lost entries that node {node} has applied"
-CONTESTED = "the metadata of the nodes differs, and no majority of them has the same"
-RESTART_LOG = "start all nodes, and run `bleepstore cluster restart-log` with the configuration of a node"
+OTHER_AHEAD = "the Raft log has lost entries that node {node} has applied"
+CONTESTED = "the nodes' metadata differs, and no majority agrees"
+RESTART_LOG = "start all nodes, and run `bleepstore cluster restart-log` with a node's configuration"
 SET_ASIDE = (
     "stop this node, move metadata.db* out of its data directory, and start it: it then copies the metadata "
-    "of another node, and writes that only this node has are in the moved files alone"
+    "from another node, and any writes unique to this node remain only in the moved files"
 )
 
 log = logging.getLogger("bleepstore.cluster")
@@ -137,7 +137,7 @@ class LogRecovery:
         """Begin a new log with the database of this node. Raises Unavailable."""
         writer = self._writer
         if writer.service.is_serving(clock()) or generation.number <= writer.replica.generation.number:
-            raise Unavailable("the state of the node has changed; run the command again")
+            raise Unavailable("the node's state has changed; run the command again")
         async with writer.follower.paused():
             await writer.follower.change(writer.replica.begin_generation, generation)
             await self._renew_log()
@@ -150,9 +150,9 @@ class LogRecovery:
             try:
                 await self._watch()
             except (StorageFault, LogUnavailable) as error:
-                log.warning("this node cannot change to the cluster's new log yet, trying again: %s", error)
+                log.warning("this node cannot switch to the new Raft log yet, retrying: %s", error)
             except Exception:
-                log.exception("the state of the cluster's log cannot be checked; trying again")
+                log.exception("cannot check the state of the Raft log; retrying")
             await asyncio.sleep(INTERVAL)
 
     async def _watch(self) -> None:
@@ -201,7 +201,7 @@ class LogRecovery:
             if halt:
                 log.critical("%s", halt)
             else:
-                log.warning("this node continues: it agrees with the cluster's log again")
+                log.warning("this node has resumed: it is consistent with the Raft log again")
             writer.set_halt(halt)
             self._report_halt(bool(halt))
         # The server of a node that is ahead would help to elect a leader with the short log.
@@ -225,7 +225,7 @@ class LogRecovery:
         if generation == self._log.generation:
             return
         log.warning(
-            "this node discards its log, and continues with a new one from entry %d", generation.first
+            "this node is discarding its log and continuing with a new one from entry %d", generation.first
         )
         try:
             await self._log.renew(generation)

@@ -37,9 +37,9 @@ def quorum_problem(quorum: Quorum, members: int) -> Problem:
     return Problem(
         kind="log-quorum-lost",
         severity="critical",
-        text=f"{quorum.former} of the {quorum.size} servers of the cluster's log belonged to nodes that were "
-        "replaced or removed. The others are no majority, so they cannot admit new servers or replace a "
-        "copy of the log. One more failure can stop all writes.",
+        text=f"{quorum.former} of the {quorum.size} Raft log servers belonged to nodes that were replaced or "
+        "removed. The rest are not a majority, so they cannot admit new servers or replace a copy of the "
+        "log. One more failure can stop all writes.",
         remedy=f"First {step}. Then run {COMMAND}." if step else f"Run {COMMAND}. Writes continue.",
     )
 
@@ -76,14 +76,14 @@ class LogRescue:
         try:
             return as_json(asdict(await self._quorum()))
         except LogUnavailable as error:
-            raise Unavailable(f"its log server does not answer: {error}") from error
+            raise Unavailable(f"its log server is not responding: {error}") from error
 
     async def _rescue(self, _: Incoming) -> Answer:
         try:
             quorum = await self._quorum()
             if self._group is None or not quorum.is_lost or first_step(quorum, len(self._members)):
                 raise Unavailable("the state of the log has changed; run the command again")
-            log.warning("the quorum of the log servers is lowered to %s", ", ".join(quorum.voters))
+            log.warning("lowering the log server quorum to %s", ", ".join(quorum.voters))
             await self._group.rescue(quorum.voters)
         except LogUnavailable as error:
             raise Unavailable(f"the quorum cannot be lowered: {error}; run the command again") from error

@@ -67,7 +67,9 @@ class LogZones:
             followers = [id for id in status.keepers if id != status.leader and zone_of(id, sites) == zone]
             node = sorted(followers)[self._attempts % len(followers)]
             if await log.move_copy(f"{node}-{members[node].disk}"):
-                logger.info("the log moves its copy away from node %s: zone %s has most copies", node, zone)
+                logger.info(
+                    "moving the Raft log copy off node %s: zone %s holds a majority of the copies", node, zone
+                )
             self._attempts += 1
 
     def _warn(self, warnings: list[str]) -> None:

@@ -89,9 +89,9 @@ def keep_replaced(database: Path) -> None:
         sync_folder(kept.parent)
     except (sqlite3.Error, OSError) as error:
         partial.unlink(missing_ok=True)
-        log.warning("the metadata of this node is replaced, and no copy can be kept: %s", error)
+        log.warning("replacing this node's metadata, but the old database cannot be kept: %s", error)
     else:
-        log.warning("the metadata of this node is replaced; delete its copy %s if no write is missing", kept)
+        log.warning("replacing this node's metadata; delete the old copy %s if no writes are missing", kept)
 
 
 async def read_copy(database: Path) -> AsyncIterator[bytes]:
@@ -145,7 +145,7 @@ async def _fetch_any(
             except StorageFault as fault:
                 progress.end()
                 if not logged:
-                    log.info("the metadata cannot be copied from another node yet, trying again: %s", fault)
+                    log.info("the metadata cannot be copied from another node yet, retrying: %s", fault)
             else:
                 log.info("copied the metadata of %s", member)
                 return
@@ -199,7 +199,7 @@ async def _while_answering(client: Client, member: Member) -> AsyncIterator[None
         async with timeout:
             yield
     except TimeoutError:
-        raise Unavailable(f"{member} has stopped answering") from None
+        raise Unavailable(f"{member} has stopped responding") from None
     finally:
         watching.cancel()
 

@@ -26,9 +26,9 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 
 USAGES = {"serverAuth": x509.OID_SERVER_AUTH, "clientAuth": x509.OID_CLIENT_AUTH}
 UNFIT = (
-    "cluster.tls.certificate: {file} cannot be used with cluster.tls.log, because {fault}. Have your "
-    "authority issue a certificate like the following one, and append the authority's certificate to it. Or "
-    "replace the file with this command on one node, and copy certificate and key to all others: `{command}`"
+    "cluster.tls.certificate: {file} cannot be used with cluster.tls.log, because {fault}. Have your CA "
+    "issue a certificate like the following one, and append the CA's certificate to it. Or replace the file "
+    "with this command on one node, and copy the certificate and key to the other nodes: `{command}`"
 )
 
 
@@ -52,7 +52,7 @@ class NodeCertificate:
             raise self._refusal(fault)
         self.own_host()
         if missing := self._missing_peers():
-            raise self._refusal(f"all nodes must share it, and it does not name {', '.join(missing)}")
+            raise self._refusal(f"all nodes must share it, but it does not name {', '.join(missing)}")
 
     def own_host(self) -> str:
         """A name or an address in the certificate that leads to this node. Raises ConfigError."""

@@ -140,7 +140,7 @@ class NatsConnection:
             except (*FAULTS, LogUnavailable) as error:
                 if self._client.is_connected:
                     logger.warning(
-                        "the NATS server %s does not answer; this node uses another one", self.server
+                        "the NATS server %s is not responding; switching to another one", self.server
                     )
                 else:
                     logger.debug("the NATS server %s has closed the connection: %r", self.server, error)
@@ -162,7 +162,7 @@ class NatsConnection:
             with contextlib.suppress(LogUnavailable):
                 client, lost = await self._subscribed(server)
                 if await self._leads_to_log(client):
-                    logger.debug("this node uses the NATS server %s instead of %s", server, self.server)
+                    logger.debug("this node is using the NATS server %s instead of %s", server, self.server)
                     self._use(server, client, lost)
                     return
                 await close(client)
@@ -201,7 +201,7 @@ class NatsConnection:
         )
         if self._server_names and server_info(client)["server_name"] not in self._server_names:
             await close(client)
-            raise LogUnavailable(f"{server} keeps the log of another store")
+            raise LogUnavailable(f"{server} holds the log of a different store")
         try:
             for subject in self._subjects:
                 await client.subscribe(subject, cb=receive)

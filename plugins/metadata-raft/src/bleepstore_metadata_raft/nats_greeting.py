@@ -28,7 +28,7 @@ DIFFERS = (
     "share the log; set it on all nodes, change cluster.secret, and restart them"
 )
 UNRESOLVED = (
-    "cluster.tls.log: the certificate of the log server %s has the name %s, which this node cannot resolve; "
+    "cluster.tls.log: the certificate of log server %s contains the name %s, which this node cannot resolve; "
     "add the name to DNS or to the hosts file, or %s to that certificate"
 )
 

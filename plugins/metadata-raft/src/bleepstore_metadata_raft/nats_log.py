@@ -274,11 +274,11 @@ class NatsLog(Log):
                 answer = json.loads((await client.request(REMOVE_SERVER, question, timeout=TIMEOUT)).data)
                 if answer.get("success"):
                     logger.info(
-                        "removed the NATS server %s from the cluster's log: its node is not a member", peer
+                        "removed the NATS server %s from the Raft log: its node is not a member", peer
                     )
                 else:
                     logger.warning(
-                        "the NATS server %s cannot be removed from the cluster's log: %s",
+                        "the NATS server %s cannot be removed from the Raft log: %s",
                         peer,
                         answer.get("error"),
                     )
@@ -357,7 +357,7 @@ class NatsLog(Log):
                     if time.monotonic() > missed_since + OVERDUE:
                         entries = await self._read_overdue(after + 1)
             except (*FAULTS, LogUnavailable) as error:
-                logger.debug("the log cannot be read from %d on: %r", after + 1, error)
+                logger.debug("cannot read the log from entry %d: %r", after + 1, error)
                 self._sent.forget_appended()  # the next leader may have another history
                 await asyncio.sleep(RETRY_DELAY)
                 continue
@@ -395,7 +395,7 @@ class NatsLog(Log):
             )
         self.expect(info.state.last_seq)
         if info.state.first_seq > after + 1:
-            raise LogTruncated(f"it needs entry {after + 1}, and the log begins with {info.state.first_seq}")
+            raise LogTruncated(f"it needs entry {after + 1}, but the log starts at {info.state.first_seq}")
 
     async def _any_server_has(self, index: int) -> bool:
         """Whether it is worth asking the leader for an entry. This does not wait during an election."""

@@ -90,7 +90,7 @@ class MetaGroup:
 
     async def rescue(self, voters: Collection[str]) -> None:
         """Lower the quorum to these servers. They must be all voters, so that they elect only one leader."""
-        errors = dict.fromkeys(voters, "it does not answer, or is older than NATS 2.15")
+        errors = dict.fromkeys(voters, "it is not responding, or is older than NATS 2.15")
         async for answer in self._broadcast(RESCUE, {"quorum_needed": len(voters)}):
             if "error" not in answer:
                 errors.pop(answer["server"], None)

@@ -29,22 +29,22 @@ ANY = ("", "0.0.0.0", "[::]")
 RESOLVE_TIMEOUT = 2.0
 """Seconds in which a name must resolve. A connection to a node does not wait longer either."""
 
-NO_PEERS = "cluster.bind_addr: must have a host if cluster.peers is empty; set one of them"
-WILDCARD_PEER = "cluster.peers: {peer} does not name a machine; write the name or address of the node"
+NO_PEERS = "cluster.bind_addr: must include a host if cluster.peers is empty; set one of them"
+WILDCARD_PEER = "cluster.peers: {peer} does not name a machine; use the node's host name or address"
 LOOPBACK_BIND = (
     "cluster.bind_addr: {host} is {ip} on this machine, where the node at {peer} cannot reach it; use "
-    "0.0.0.0:{port} or an address of the network"
+    "0.0.0.0:{port} or a network address"
 )
 LOOPBACK_PEER = (
     "cluster.peers: {host} is {ip} on this machine, but is neither its host name nor its cluster.node_id; "
-    "correct the name in /etc/hosts, or remove it from cluster.peers if it means this node"
+    "correct the name in /etc/hosts, or remove it from cluster.peers if it refers to this node"
 )
 SEVERAL_MACHINES = (
-    "cluster.peers: {host} has addresses of this machine and of others; list each node, or set "
+    "cluster.peers: {host} resolves to both this machine and others; list each node, or set "
     "cluster.discovery: dns"
 )
 SAME_PORT = (
-    "cluster.peers: {peers} all lead to this node, which listens on {bind_addr}; give each node on this "
+    "cluster.peers: {peers} all point to this node, which listens on {bind_addr}; give each node on this "
     "machine its own address or port in cluster.bind_addr"
 )
 
@@ -118,7 +118,7 @@ class Discovery:
                 ip = next(iter(self._source_ips(peers | members)), None)
             if ip is not None:
                 return join_address(ip, self._port)
-            await wait.pause(f"no address or no route is known for {', '.join(missing or members)}")
+            await wait.pause(f"no address or route is known for {', '.join(missing or members)}")
 
     def _network_ip(self, nodes: Mapping[str, list[str]]) -> str | None:
         return next((ip for ip in self._source_ips(nodes) if not is_loopback(ip)), None)

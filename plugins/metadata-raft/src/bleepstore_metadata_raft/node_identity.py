@@ -15,12 +15,12 @@ from bleepstore.storage.disk_files import is_present, write_file
 
 _UNFIT = re.compile(r"[^A-Za-z0-9_.-]+")
 ID_TAKEN = (
-    "cluster.node_id: the node at {address} already has the id {id}; set another id and start with an empty "
-    "data directory, or run `bleepstore cluster remove {id}` if the other node will not return"
+    "cluster.node_id: the node at {address} already has the id {id}; set a different id and start with an "
+    "empty data directory, or run `bleepstore cluster remove {id}` if the other node will not return"
 )
 
 
-REMOVED = "it was removed from the cluster; `bleepstore cluster join` makes it a member again"
+REMOVED = "it was removed from the cluster; run `bleepstore cluster join` to add it again"
 
 
 class Removed(Exception):

@@ -26,8 +26,8 @@ INTERVAL = 0.5
 """Seconds after which a node sends a report even if nothing has changed."""
 RECEIPT_FIELDS = 3
 """A receipt has only the first fields of a report: node, disk and last applied entry."""
-NO_QUORUM = "no majority of the nodes answers"
-CANNOT_WRITE = "the cluster's log cannot be written on {nodes}: {fault}"
+NO_QUORUM = "no majority of the nodes is reachable"
+CANNOT_WRITE = "the Raft log cannot be written on {nodes}: {fault}"
 
 
 class NodeMessages:

@@ -30,13 +30,13 @@ SAMPLES = 8
 """How often the leader is asked before a copy of the log counts as missing."""
 SAMPLE_INTERVAL = 0.25
 """Seconds between two of these questions."""
-STOPPED = "The node answers no requests"
+STOPPED = "The node is not serving requests"
 NEW_LOG_FOLDER = (
-    "If another program uses its ports, stop that program. Otherwise stop this node, delete the directory "
-    "metadata.db-log next to its database, and start it."
+    "If another program is using its ports, stop that program. Otherwise stop this node, delete the "
+    "directory metadata.db-log next to its database, and start it."
 )
 OTHER_FAILURE = (
-    "If other nodes have a newer release, upgrade this node. Otherwise check its disk, then stop it, move "
+    "If other nodes run a newer release, upgrade this node. Otherwise check its disk, then stop it, move "
     "metadata.db* out of its data directory, and start it."
 )
 
@@ -53,10 +53,10 @@ async def service_problems(services: Services) -> Iterable[Problem]:
     ]
     problems += _log_server_problems(engine.log)
     if not problems and writer.service.is_out:
-        text = "The node is out of service, and its metadata may be old. It refuses writes while it lags."
+        text = "The node is out of service, and its metadata may be stale. It refuses writes while it lags."
         remedy = (
-            "It returns when it has kept up with the log for at most 30 seconds. If it does not, check its "
-            "load, disk and network."
+            "It returns to service after keeping up with the Raft log for up to 30 seconds. If it does not, "
+            "check its load, disk and network."
         )
         problems.append(Problem(kind="node-out-of-service", severity="warning", text=text, remedy=remedy))
     return [*problems, *_single_copy(engine), *engine.hold_limit.problems()]
@@ -69,7 +69,7 @@ def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
             subject="clock",
             severity="critical",
             text=f"The node is out of service and refuses writes: {writer.clocks.fault}.",
-            remedy="Synchronize its clock with NTP. It then returns automatically.",
+            remedy="Synchronize its clock with NTP. It then returns to service automatically.",
         )
     if fault := engine.disk_fault:
         yield Problem(
@@ -77,7 +77,7 @@ def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
             subject="disk",
             severity="critical",
             text=f"The node cannot write to its disk: {fault}.",
-            remedy="Free space on the disk, or enlarge it. The node then continues automatically.",
+            remedy="Free up space on the disk, or enlarge it. The node then continues automatically.",
         )
 
 
@@ -89,20 +89,23 @@ def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
         yield Problem(
             kind="node-cut-off",
             severity="critical",
-            text="The node has no contact with most other nodes. It refuses writes, and may lack theirs.",
+            text="The node has no contact with most other nodes. It refuses writes, and may be missing "
+            "theirs.",
             remedy="Start the nodes that are down, and check the network between the nodes.",
         )
     if writer.service.is_cut_off(clock()):
         remedy = (
             "Start the nodes that are down, and check the network. With `cluster.log: postgres`, check the "
             "database. If most nodes are lost permanently, see `bleepstore cluster leave --help`. If most "
-            "nodes run and reach each other, see `bleepstore cluster restart-log --help`."
+            "nodes are running and can reach each other, see `bleepstore cluster restart-log --help`."
         )
         yield Problem(
             kind="log-unavailable",
             severity="critical",
-            text=f"The cluster's log does not answer, so the node refuses writes: {writer.standstill}.",
-            remedy=remedy if writer.standstill == NO_QUORUM else "Free or repair the disks of these nodes.",
+            text=f"The Raft log is not responding, so the node refuses writes: {writer.standstill}.",
+            remedy=remedy
+            if writer.standstill == NO_QUORUM
+            else "Free up space on these nodes, or repair their disks.",
         )
 
 
@@ -117,11 +120,11 @@ def _single_copy(engine: RaftEngine) -> Iterator[Problem]:
         yield Problem(
             kind="log-single-copy",
             severity="warning",
-            text=f"The cluster has {len(members)} nodes, but only {me} keeps its log. If this node fails, "
-            "all writes stop.",
+            text=f"The cluster has {len(members)} nodes, but only {me} stores the Raft log. If this node "
+            "fails, all writes stop.",
             remedy=f"Stop the other nodes, and then {me}. On {me}, run `bleepstore cluster leave DIR`. On "
-            "the other nodes, move metadata.db and all files and folders named metadata.db-* to another "
-            "place. Then start all nodes, each with all others in cluster.peers.",
+            "the other nodes, move metadata.db and all files and folders named metadata.db-* elsewhere. Then "
+            "start all nodes, each with all others in cluster.peers.",
         )
 
 
@@ -167,10 +170,10 @@ class LogCopies:
         problem = Problem(
             kind="log-copies",
             severity="warning",
-            text=f"Only {len(keepers)} of {wanted} nodes have a current copy of the cluster's log: "
+            text=f"Only {len(keepers)} of {wanted} nodes have a current copy of the Raft log: "
             f"{', '.join(keepers) or 'none'}. Writes stop if most copies fail.",
-            remedy="If nodes are down, start or remove them. After a change of the members, wait until this "
-            "problem has ended before you stop another node.",
+            remedy="If nodes are down, start or remove them. After a membership change, wait until this "
+            "problem clears before you stop another node.",
         )
         return (problem,)
 
@@ -183,7 +186,7 @@ def stop_problems(writer: LogWriter, recovery: LogRecovery) -> Iterator[Problem]
         kind = "metadata-diverged" if recovery.reason == CONTESTED else "log-shortened"
         yield _stop(kind, f"{STOPPED}: {recovery.reason}.", _sentence(recovery.remedy))
     elif recovery.lacks_source and (need := writer.follower.need) and not is_damage(need):
-        text = f"The node needs the metadata of another node, and none is in service: {need}."
+        text = f"The node needs to copy the metadata from another node, but none is in service: {need}."
         remedy = "Start all nodes. If none enters service, run `bleepstore cluster restart-log`."
         yield Problem(kind="log-unreadable", severity="critical", text=text, remedy=remedy)
 
@@ -191,7 +194,9 @@ def stop_problems(writer: LogWriter, recovery: LogRecovery) -> Iterator[Problem]
 def _log_server_problems(log: Log | None) -> Iterator[Problem]:
     """A problem if the log server of the node ends after each start."""
     if log is not None and log.crash:
-        text = f"The log server of this node ends after each start, and keeps no copy: {log.crash}."
+        text = (
+            f"This node's log server exits every time it starts, so it holds no copy of the log: {log.crash}."
+        )
         yield Problem(kind="log-server-failing", severity="critical", text=text, remedy=NEW_LOG_FOLDER)
 
 
@@ -202,7 +207,7 @@ def _failure(error: Exception) -> Problem:
     if isinstance(error, Removed | IdTaken):
         reason, _, remedy = str(error).partition("; ")
         return _stop("node-stopped", f"{STOPPED}: {reason}.", _sentence(remedy))
-    return _stop("node-stopped", f"{STOPPED}, as it cannot apply the cluster's log: {error}.", OTHER_FAILURE)
+    return _stop("node-stopped", f"{STOPPED} because it cannot apply the Raft log: {error}.", OTHER_FAILURE)
 
 
 def _stop(kind: str, text: str, remedy: str) -> Problem:

@@ -18,10 +18,10 @@ def separate_stores(addresses: Sequence[str]) -> Problem:
     return Problem(
         kind=SEPARATE_STORES,
         severity="critical",
-        text=f"These peers belong to another store than this node: {', '.join(addresses)}. Clients see "
-        "different data on them, and they have no copy of the data of this node.",
-        remedy="Send all clients to one store, and import the objects of the others into it. Then found "
-        'the cluster again with that store. The manual has the steps in "Cluster", "Separate stores".',
+        text=f"These peers belong to a different store from this node: {', '.join(addresses)}. Clients see "
+        "different data on them, and they have no copy of this node's data.",
+        remedy="Send all clients to one store, and import the other stores' objects into it. Then recreate "
+        'the cluster from that store. The manual lists the steps under "Cluster", "Separate stores".',
     )
 
 

@@ -22,14 +22,14 @@ from bleepstore_metadata_raft.settings import ClusterSettings, RaftSettings
 
 ACTIONS = {
     "dev": "run a cluster on this machine until Ctrl-C",
-    "status": "show the state and the problems of the nodes and of their log",
+    "status": "show the state of the nodes and the Raft log, and any problems",
     "join": "prepare this machine to join the cluster or to replace a dead node",
-    "drain": "move the files of a running node to the other nodes",
+    "drain": "move a running node's files to the other nodes",
     "remove": "remove a node that will not return",
-    "restart-log": "start a log that has lost entries again, from the most advanced node",
-    "rescue-log": "let the log admit new nodes after half of the nodes were lost",
-    "export": "copy everything into the data directory of a single server",
-    "leave": "continue with the data of one node if most nodes are lost",
+    "restart-log": "restart a Raft log that has lost entries, from the most up-to-date node",
+    "rescue-log": "let the Raft log admit new nodes after half of the nodes were lost",
+    "export": "copy everything into a data directory for a single server",
+    "leave": "recover from one node's data after most nodes are lost",
 }
 """The actions of ``bleepstore cluster``."""
 EXAMPLES = (
@@ -164,7 +164,7 @@ class RaftPlugin:
         return (
             CommandSpec(
                 name="cluster",
-                help="try and operate a cluster of several nodes",
+                help="try out and operate a multi-node cluster",
                 actions=actions,
                 group="Server",
                 examples=EXAMPLES,

@@ -148,7 +148,7 @@ class PostgresLog(Log):
             except FAULTS as error:
                 if not logged:
                     logger.warning(
-                        "PostgreSQL cannot be used as the cluster's log, trying again: %s",
+                        "PostgreSQL cannot be used as the cluster's log, retrying: %s",
                         str(error) or type(error).__name__,
                     )
                 logged = True
@@ -242,17 +242,17 @@ class PostgresLog(Log):
                     ((last,),) = await self._fetch(LAST)
                     if last < after:
                         raise LogShortened(
-                            f"the log ends with entry {last}, and this node has applied {after}: the "
-                            "database has lost entries, or is another one"
+                            f"the log ends with entry {last}, but this node has applied {after}: the "
+                            "database has lost entries, or is a different database"
                         )
             except LogUnavailable as error:
-                logger.debug("the log cannot be read from %d on: %s", after + 1, error)
+                logger.debug("cannot read the log from entry %d: %s", after + 1, error)
                 await asyncio.sleep(RETRY_DELAY)
                 continue
             if rows:
                 if rows[0]["index"] > after + 1:
                     raise LogTruncated(
-                        f"it needs entry {after + 1}, and the log begins with {rows[0]['index']}"
+                        f"it needs entry {after + 1}, but the log starts at {rows[0]['index']}"
                     )
                 yield [(row["index"], row["entry"]) for row in rows]
                 after = rows[-1]["index"]

@@ -61,11 +61,11 @@ GENERATION = "cluster_log"
 GENERATION_LEVEL = 11
 """The feature level of a cluster that has started its log again."""
 DIVERGED = (
-    "the metadata of this node differs from that of most other nodes since entry {index} of the log or "
-    "earlier; stop the node, delete metadata.db*, and start it: it then copies the metadata of another node"
+    "this node's metadata differs from that of most other nodes, starting at log entry {index} or earlier; "
+    "stop the node, delete metadata.db*, and start it: it then copies the metadata from another node"
 )
 OTHER_STORE = (
-    "this node has the data of store {own}, and the cluster is store {cluster}; to join the cluster, start "
+    "this node has the data of store {own}, but the cluster is store {cluster}; to join the cluster, start "
     "with an empty data directory"
 )
 MAX_HASHES = 10_000
@@ -216,7 +216,7 @@ class Replica:
             self._diverge(index)
         if own_hash != other_hash:
             log.critical(
-                "the metadata of node %s differs from that of this node since entry %d of the log or earlier",
+                "the metadata of node %s differs from this node's, starting at log entry %d or earlier",
                 node,
                 index,
             )
@@ -335,8 +335,8 @@ class Replica:
     def _raise_level(self, level: int) -> None:
         if level > self.known_level:
             raise ReleaseTooOld(
-                f"the cluster has feature level {level}, and this release has {self.known_level}; install a "
-                "newer one"
+                f"the cluster has feature level {level}, but this release supports only {self.known_level}; "
+                "install a newer release"
             )
         self._state.set_level(level)
 
@@ -373,7 +373,7 @@ class Replica:
             generation = _read_generation(source)
             own_index, _ = self.last_entry
             if (generation.number, copy_index) < (self.generation.number, own_index):
-                raise CopyTooOld("the copy of the metadata is older than the metadata of this node")
+                raise CopyTooOld("the copy is older than this node's metadata")
 
             # Writes beyond the state with which the new log began may exist only in this database.
             is_new_log = generation.number > self.generation.number

@@ -25,11 +25,11 @@ def check_cluster(settings: Settings) -> None:
     host, _ = split_address(cluster.bind_addr)
     if host in ANY and not cluster.peers:
         raise ConfigError(
-            "cluster.bind_addr: has no host, and without cluster.peers this node cannot find out its own "
+            "cluster.bind_addr: has no host, and without cluster.peers this node cannot determine its own "
             "address; set one of them"
         )
     if host not in LOOPBACK and not cluster.secret:
-        raise ConfigError("cluster.secret: must be set, or any machine in the network could join the cluster")
+        raise ConfigError("cluster.secret: must be set, or any machine on the network could join the cluster")
     # The file with the identity of the node separates its fields by white space.
     if len(cluster.node_id.split()) > 1 or cluster.node_id.isspace():
         raise ConfigError(f"cluster.node_id: must be one word, such as node-1, found {cluster.node_id!r}")
@@ -63,7 +63,7 @@ def _check_peer(cluster: ClusterSettings, setting: str, peer: str) -> None:
 def _hint(address: str) -> str:
     """The end of the message about a malformed address. A URL is not quoted, as it can have a password."""
     if "://" in address or "@" in address:
-        return ", and not a URL"
+        return ", not a URL"
     return f", found {address!r}"
 
 

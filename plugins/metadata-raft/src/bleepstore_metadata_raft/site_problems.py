@@ -30,11 +30,11 @@ async def site_problems(services: Services) -> Iterable[Problem]:
 def _waiting(announcement: SiteAnnouncement) -> Iterator[Problem]:
     if announcement.is_waiting:
         awaited = ", ".join(announcement.awaited)
-        reason = f"these nodes have an earlier release or are down: {awaited}" if awaited else ""
+        reason = f"these nodes run an earlier release or are down: {awaited}" if awaited else ""
         yield Problem(
             kind="placement-waiting",
             severity="warning",
-            text="The settings `cluster.weight` and `cluster.zone` of the node have no effect yet, because "
+            text="The node's `cluster.weight` and `cluster.zone` settings have no effect yet, because "
             f"{reason or 'the nodes are still agreeing on them'}.",
             remedy="Upgrade and start all nodes, or remove those that will not return. The settings then "
             "take effect automatically.",
@@ -48,8 +48,8 @@ def zone_problems(status: LogStatus, membership: Membership) -> Iterator[Problem
         return
     if can_spread(status.copies, members, membership.sites):
         remedy = (
-            "Keep all nodes running: they move a copy to another zone. If this lasts for minutes, read the "
-            "server log of this node, and restart it."
+            "Keep all nodes running while they move a copy to another zone. If this persists for several "
+            "minutes, check this node's server log and restart it."
         )
     else:
         remedy = "Spread the nodes evenly over at least three zones, or use `cluster.log: postgres`."
@@ -57,7 +57,7 @@ def zone_problems(status: LogStatus, membership: Membership) -> Iterator[Problem
         kind="log-in-one-zone",
         subject=zone,
         severity="warning",
-        text=f"Zone {zone} has most of the {status.copies} copies of the cluster's log. If it fails, writes "
-        "stop on all nodes.",
+        text=f"Zone {zone} has most of the {status.copies} copies of the Raft log. If it fails, writes stop "
+        "on all nodes.",
         remedy=remedy,
     )

@@ -15,10 +15,12 @@ from bleepstore_metadata_raft.internal_http.faults import OtherSecret
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_identity import Identity
 
-OTHER_SECRET = "cluster.secret: differs from that of the nodes at {addresses}; set the same on all nodes"  # noqa: S105 - a sentence
+OTHER_SECRET = (
+    "cluster.secret: differs from that of the nodes at {addresses}; set the same secret on all nodes"  # noqa: S105 - a sentence
+)
 COPIED = (
-    "another server runs at {address} with a copy of this node's disk; stop it, or start this node with an "
-    "empty data directory"
+    "another server is running at {address} with a copy of this node's disk; stop it, or start this node "
+    "with an empty data directory"
 )
 INTERVAL = 2.0
 """Seconds between two checks while a node waits for the log."""

@@ -287,7 +287,7 @@ class LogWriter(CommandQueue):
             if self.clocks.fault:
                 raise MetadataBusy(self.clocks.fault)
             if not self.service.accepts_writes(clock()):
-                raise MetadataBusy("this node is out of service, and its metadata may be old")
+                raise MetadataBusy("this node is out of service, and its metadata may be stale")
             if self.refusal is not None and self._messages.is_full:  # the log reports a full disk
                 raise MetadataFull(self.refusal)
 
@@ -385,7 +385,7 @@ class LogWriter(CommandQueue):
             try:
                 await self._log.propose(f"{entry.writer}-{entry.number}", proposal.data)
             except LogUnavailable as error:
-                log.debug("entry %d is proposed again: %s", entry.number, error)
+                log.debug("proposing entry %d again: %s", entry.number, error)
                 await asyncio.sleep(RETRY_DELAY)
             else:
                 return
@@ -436,13 +436,13 @@ class LogWriter(CommandQueue):
     def fail(self, error: Exception) -> None:
         """Stop this node, because it cannot follow the log."""
         log.critical(
-            "this node has stopped at entry %d of the log and answers no requests: %s: %s",
+            "this node has stopped at entry %d of the log and is not serving requests: %s: %s",
             self.replica.index + 1,
             type(error).__name__,
             error,
         )
         self.failure = error
-        self.refusal = f"this node cannot follow the cluster's log: {error}"
+        self.refusal = f"this node cannot follow the Raft log: {error}"
         self._report_failure()
         self._entered_service.set()
 
@@ -556,7 +556,7 @@ class LogWriter(CommandQueue):
         if self.has_failed or self.halt:
             return  # these refusals hold even if the log answers
         if refusal is None:
-            log.warning("writes are accepted again: the cluster's log answers")
+            log.warning("writes are accepted again: the Raft log is responding")
         else:
             log.error("writes are refused: %s", refusal)
         self.refusal = refusal

@@ -15,7 +15,7 @@ def test_cluster_dev_with_other_number_of_nodes_is_refused(
 ) -> None:
     (tmp_path / "node-1.yaml").write_text("")
     assert main(["cluster", "dev", str(tmp_path), "-n", "2"]) == 2
-    assert "was made with -n 1" in capsys.readouterr().err
+    assert "was created with -n 1" in capsys.readouterr().err
 
 
 def test_ports_in_use_are_skipped() -> None:

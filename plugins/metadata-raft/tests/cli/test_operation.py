@@ -76,7 +76,7 @@ def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path
     scrub = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, check=False)
     assert scrub.returncode == 0, scrub.stdout + scrub.stderr
     code, text = cluster(nodes[1], "export", str(single.directory / "data"))
-    assert (code, "there is a store already" in text) == (2, True), text
+    assert (code, "a store already exists" in text) == (2, True), text
 
 
 def interrupt_export(node: Node, directory: Path) -> None:
@@ -102,7 +102,7 @@ def test_export_keeps_a_store_that_was_used_after_an_interruption(nodes: list[No
     (tmp_path / "tree/notes/today").write_text("new")
     assert main(["import", str(tmp_path / "data"), str(tmp_path / "tree")]) == 0
     code, text = cluster(nodes[1], "export", str(tmp_path / "data"))
-    assert (code, "there is a store already" in text) == (2, True), text
+    assert (code, "a store already exists" in text) == (2, True), text
 
 
 @pytest.mark.system
@@ -183,7 +183,7 @@ def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     text = cluster(first, "status")[1]
     assert (name in text, cluster_client.NO_SPARE in text) == (False, True), text
     for _ in range(2):  # a service manager restarts it
-        assert "it was removed from the cluster; `bleepstore cluster join " in failed_start(third)
+        assert "it was removed from the cluster; run `bleepstore cluster join " in failed_start(third)
     code, text = cluster(third, "join", str(third.directory / "data"))
     serve = f"bleepstore serve {third.directory / 'data'} --config "
     assert (code, text.startswith(f"{name}: can join; "), serve in text) == (0, True, True), text
@@ -230,15 +230,15 @@ def test_copied_disk_of_a_running_node_is_refused(nodes: list[Node], tmp_path: P
     address = settings["bind_addr"].replace(".3:", ".4:")
     cluster_settings = {**settings, "bind_addr": address}
     copy = Node(tmp_path / "copy", address.partition(":")[0], None, {"cluster": cluster_settings}, {}, None)
-    assert f"runs at {settings['bind_addr']} with a copy of this node's disk" in failed_start(copy)
+    assert f"is running at {settings['bind_addr']} with a copy of this node's disk" in failed_start(copy)
     wait_for(lambda: are_whole(nodes), "all nodes in service")
 
 
 @pytest.mark.parametrize(
     ("cluster", "error"),
     [
-        ({"bind_addr": "127.0.0.1:PORT"}, "no node of the cluster answers"),
-        ({"peers": ["127.0.0.1:PORT"]}, "no node of the cluster answers"),
+        ({"bind_addr": "127.0.0.1:PORT"}, "no cluster node responds"),
+        ({"peers": ["127.0.0.1:PORT"]}, "no cluster node responds"),
         ({"peers": ["127.0.0.1"]}, "cluster.peers"),
     ],
 )
@@ -281,7 +281,7 @@ async def test_command_names_silent_nodes_if_none_enters_service(
 
     monkeypatch.setattr(cluster_client, "cluster_status", cluster_status)
     monkeypatch.setattr(cluster_client, "SERVICE_TIMEOUT", 0)
-    with pytest.raises(CommandFailed, match=r"no node is in service .* do not answer: b:1"):
+    with pytest.raises(CommandFailed, match=r"no node is in service .* are not responding: b:1"):
         await cluster_client.status_in_service(None, ())
 
 
@@ -310,6 +310,6 @@ def test_cluster_status_of_single_server_is_refused(
     monkeypatch.chdir(tmp_path)
     assert main(["cluster", "status"]) == 2
     assert capsys.readouterr().err == (
-        "bleepstore: metadata.engine: is sqlite; this command needs raft: "
-        "name the configuration of a node with --config\n"
+        "bleepstore: metadata.engine: is sqlite; this command needs raft: pass a node's configuration file "
+        "with --config\n"
     )

@@ -264,7 +264,7 @@ async def test_repair_keeps_substitutes_quietly_and_moves_them_home(cluster, fil
         await async_wait_for(lambda: rounds.schedules["b"].repair.count.passed_over > 0)
         for schedule in rounds.schedules.values():
             schedule.recount()
-        assert "passed over" in (await rounds.wait_for_problems("node-full"))["node-full"]
+        assert "stored on other nodes" in (await rounds.wait_for_problems("node-full"))["node-full"]
         await async_wait_for(lambda: not any(one.repair.count.surplus for one in rounds.schedules.values()))
         requests = count_requests(cluster["b"])
         await asyncio.sleep(0.5)

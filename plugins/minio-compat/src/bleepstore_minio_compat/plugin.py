@@ -86,7 +86,7 @@ class MinioCompatPlugin:
         return (
             CommandSpec(
                 name="server",
-                help="run the server with the command line and the variables of MinIO",
+                help="run the server with MinIO's command line and environment variables",
                 module="bleepstore_minio_compat.start.server_command",
                 group="Server",
                 examples=(

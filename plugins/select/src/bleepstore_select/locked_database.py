@@ -68,7 +68,7 @@ def query_error(error: duckdb.Error, input_format: str, limits: Limits) -> Query
         return quoted_delimiter()
     if match := _MALFORMED_JSON.match(message):
         place = f"byte {match[1]} of record {int(match[3]) - 1}"  # DuckDB's number is one too high
-        remedy = " Type LINES needs one value in each line." if match[2] == "line" else ""
+        remedy = " Type LINES needs one value per line." if match[2] == "line" else ""
         return QueryError("JSONParsingError", f"The object is not valid JSON: {match[4]} at {place}.{remedy}")
     if (kind == "Conversion" and not message.startswith("CSV")) or message.startswith("Unknown TimeZone"):
         message = message.partition(" when casting from source column")[0]

@@ -24,23 +24,26 @@ class QueryError(Exception):
 
 
 def record_too_large(limit: int) -> QueryError:
-    message = f"A record is longer than {limit:,} bytes (the server's setting select.record_bytes)."
+    message = f"A record is longer than {limit:,} bytes (server setting select.record_bytes)."
     return QueryError("OverMaxRecordSize", message)
 
 
 def json_too_large(limit: int) -> QueryError:
     message = (
-        f"A JSON record is longer than {limit:,} bytes (the server's setting select.record_bytes). A path "
-        "such as S3Object[*].items[*] splits a document into records, if it is below 1/64 of select.memory."
+        f"A JSON record is longer than {limit:,} bytes (server setting select.record_bytes). A path such as "
+        "S3Object[*].items[*] splits a document into records, if the document is smaller than 1/64 of "
+        "select.memory."
     )
     return QueryError("OverMaxRecordSize", message)
 
 
 def out_of_memory(limit: int) -> QueryError:
-    message = f"The query needs more than {limit >> 20:,} MiB of memory (the server's setting select.memory)."
+    message = f"The query needs more than {limit >> 20:,} MiB of memory (server setting select.memory)."
     return QueryError("OverMaxMemory", message)
 
 
 def quoted_delimiter() -> QueryError:
-    message = "A quoted field does not end in its record. Add the quote, or set AllowQuotedRecordDelimiter."
+    message = (
+        "A quoted field is not closed within its record. Add the quote, or set AllowQuotedRecordDelimiter."
+    )
     return QueryError("CSVParsingError", message)

@@ -51,7 +51,8 @@ async def answer(x: Exchange, settings: SelectSettings, slots: Slots, log: loggi
             await slots.acquire(ACCOUNT.get())
     except TimeoutError:
         message = (
-            f"The server already runs {settings.queries} queries (its setting select.queries). Try again."
+            f"The server is already running {settings.queries} queries (server setting select.queries). Try "
+            "again."
         )
         raise S3Error("SlowDown", message) from None
     query = RunningQuery(x, settings, slots, log)
@@ -147,7 +148,7 @@ class RunningQuery:
             timeout = self._settings.timeout
             done, _ = await asyncio.wait(tasks, timeout=timeout / 1000, return_when=asyncio.FIRST_COMPLETED)
             if not done:
-                message = f"The query was stopped after {timeout} (the server's setting select.timeout)."
+                message = f"The query was stopped after {timeout} (server setting select.timeout)."
                 raise SelectError("OverMaxQueryTime", message)
             next(task for task in tasks if task in done).result()
         finally:
@@ -205,7 +206,7 @@ class RunningQuery:
             while True:
                 start, length = RANGE.unpack(await self._receive(reads, RANGE.size))
                 if start + length > record.size:
-                    raise ValueError("the query process reads beyond the end of the object")
+                    raise ValueError("the query process tried to read beyond the end of the object")
                 body = await x.services.objects.open(record, start, length, x.customer_key)
                 if isinstance(body, bytes):
                     await self._send(reads, body)

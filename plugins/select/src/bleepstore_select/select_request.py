@@ -69,7 +69,7 @@ def parse_request(document: bytes) -> SelectRequest:
         parser.feed(_with_carriage_returns(document))
         root: Element = parser.close()
     except (ParseError, ValueError, LookupError) as error:
-        raise QueryError("MalformedXML", f"The XML of the request is not well-formed: {error}.") from None
+        raise QueryError("MalformedXML", f"The request XML is not well-formed: {error}.") from None
     for element in root.iter():
         element.tag = element.tag.rpartition("}")[2]
     if root.tag not in ("SelectObjectContentRequest", "SelectRequest"):
@@ -165,7 +165,7 @@ def _input(parent: Element) -> Serialization:
     element = _format(parent, "CSV", "JSON", "Parquet")
     requested = (parent.findtext("CompressionType") or "").strip().upper()
     if requested in ("ZSTD", "LZ4", "S2", "SNAPPY"):
-        message = f"CompressionType {requested} of MinIO is not implemented. Use GZIP or BZIP2."
+        message = f"MinIO's CompressionType {requested} is not implemented. Use GZIP or BZIP2."
         raise QueryError("NotImplemented", message)
     compression = _choice(parent, "CompressionType", "InvalidCompressionFormat", "NONE", "GZIP", "BZIP2")
     if element.tag == "CSV":
@@ -216,12 +216,10 @@ def _scan_range(root: Element, source: Serialization) -> tuple[int | None, int |
     texts = [root.findtext(f"ScanRange/{name}") for name in ("Start", "End")]
     numbers = [text.strip() for text in texts if text is not None]
     if not numbers or not all(text.isdecimal() and len(text) < 20 for text in numbers):
-        raise QueryError(
-            "InvalidScanRange", "ScanRange needs Start or End, as numbers that are not negative."
-        )
+        raise QueryError("InvalidScanRange", "ScanRange needs Start or End as a non-negative number.")
     start, end = (None if text is None else int(text) for text in texts)
     if start is not None and end is not None and start > end:
-        raise QueryError("InvalidScanRange", "Start of ScanRange must not be greater than End.")
+        raise QueryError("InvalidScanRange", "ScanRange Start must not be greater than End.")
     if (
         source.compression != "NONE"
         or source.quoted_delimiters

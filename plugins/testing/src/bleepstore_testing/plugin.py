@@ -24,7 +24,7 @@ class RehearsalPlugin(Feature):
     commands = (
         CommandSpec(
             name="plugin",
-            help="create the source code of a new plugin",
+            help="generate the source code for a new plugin",
             module="bleepstore_testing.templates.command",
             group="Tools",
             examples=("bleepstore plugin new backend tape  # writes the package bleepstore-backend-tape",),

@@ -364,7 +364,9 @@ def test_class_with_one_fixture_inherits_every_test(tmp_path: Path) -> None:
     assert results["TestSaysItHasNoInlineBytes"].pop("passed")
     assert results["TestSaysItHasNoInlineBytes"] == {"failure": 1}
     assert results["TestForgotItsFixture"] == {"error": count}
-    assert all("has a fixture make_engine" in reason for reason in reasons["TestForgotItsFixture"])
+    assert all(
+        "must define a fixture named make_engine" in reason for reason in reasons["TestForgotItsFixture"]
+    )
 
 
 def test_server_imports_no_kit_and_no_pytest() -> None:

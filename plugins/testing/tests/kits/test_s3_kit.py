@@ -122,14 +122,14 @@ def test_missing_package_is_one_line_with_the_pip_command(monkeypatch, capsys, a
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ([], "no server is given: use --endpoint URL or set BLEEPSTORE_ENDPOINT"),
+        ([], "no server specified: use --endpoint URL or set BLEEPSTORE_ENDPOINT"),
         (["--endpoint", "localhost:9000"], "expected http://HOST:PORT or https://HOST"),
         (
             ["--endpoint", "http://127.0.0.1:1", "--access-key", "a"],
             "only one of --access-key and --secret-key is given",
         ),
         (["--endpoint", "http://127.0.0.1:1", "--profile", "nobodys"], "nobodys"),
-        (["--endpoint", "http://127.0.0.1:1", "--timeout", "0"], "--timeout 0: must be more than 0"),
+        (["--endpoint", "http://127.0.0.1:1", "--timeout", "0"], "--timeout 0: must be greater than 0"),
         (
             ["--endpoint", "http://127.0.0.1:1", "--json", "no/where"],
             "--json no/where: the folder no does not exist",
@@ -177,7 +177,7 @@ def test_not_implemented_operations_are_skipped_with_their_reason(conformance, s
 
 def test_tests_between_accounts_are_skipped_without_a_second_one(conformance, stub) -> None:
     _, report = conformance("--endpoint", stub(missing_all_but_a_list), "-k", "TestAnotherAccount")
-    assert "needs a second account of the server" in {result.reason for result in report.results}
+    assert "needs a second account on the server" in {result.reason for result in report.results}
 
 
 def test_a_wrong_answer_is_a_failure_in_one_line(conformance, stub) -> None:

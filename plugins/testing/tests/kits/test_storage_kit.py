@@ -83,7 +83,7 @@ async def test_blobs_that_come_back_are_found():
             deleted.append(staged.name)
             return staged
 
-    with pytest.raises(AssertionError, match="there again after reopening: deleted, discarded, cancelled"):
+    with pytest.raises(AssertionError, match="reappeared after reopening: deleted, discarded, cancelled"):
         await Noting().test_removed_blobs_stay_missing_after_reopening(restored, storage)
 
 

@@ -388,10 +388,10 @@ def test_stopped_lifecycle_removes_nothing(settings: dict[str, Any], done: Any) 
 @pytest.mark.parametrize(
     ("amount", "message"),
     [
-        ({"days": -1}, "days must be a number"),
-        ({"days": 2, "hours": -1}, "hours must be a number"),
-        ({"days": True}, "days must be a number"),
-        ({"days": "1"}, "days must be a number"),
+        ({"days": -1}, "days must be a non-negative number"),
+        ({"days": 2, "hours": -1}, "hours must be a non-negative number"),
+        ({"days": True}, "days must be a non-negative number"),
+        ({"days": "1"}, "days must be a non-negative number"),
         ({"days": float("nan")}, "JSON"),
         ({}, "at least 1 ms"),
         ({"days": 0}, "at least 1 ms"),

@@ -92,7 +92,7 @@ def test_delay_ends_by_itself_or_with_the_fault(server: Server, s3: Any, bucket:
 def test_get_fault_refuses_a_bad_wait(server: Server, bucket: str) -> None:
     hold = server.hold(required=False)
     for wait in ("nan", "-1", "61", "soon"):
-        with pytest.raises((RuntimeError, ValueError), match="wait must be 0 to 60 seconds"):
+        with pytest.raises((RuntimeError, ValueError), match="wait must be between 0 and 60 seconds"):
             server._admin("GET", "rehearsal", "faults", hold.id, wait=wait)
 
 

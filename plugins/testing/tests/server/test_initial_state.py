@@ -173,7 +173,7 @@ def test_reset_ends_keys_and_sessions_that_were_in_use(server):
     assert all(map(names, clients))
     other = Server({"auth": {"access_key": "other", "secret_key": "other-secret"}})
     other.endpoint = server.endpoint
-    with closing(other._client), pytest.raises(RuntimeError, match="Only the key of the first account"):
+    with closing(other._client), pytest.raises(RuntimeError, match="Only the root credentials"):
         other.reset(initial=True)
     server.reset(initial=True)
     for s3 in clients:
@@ -234,7 +234,7 @@ def test_server_for_the_mock_is_lenient_and_has_cold_storage():
 
 
 def test_server_that_is_not_for_tests_refuses_and_names_the_setting():
-    with pytest.raises(RuntimeError, match=r"needs a server for tests: remove the setting server\.workers"):
+    with pytest.raises(RuntimeError, match=r"needs a test server: remove the setting server\.workers"):
         Server({"server": {"workers": 2}}).reset(initial=True)
 
 

@@ -218,7 +218,7 @@ def test_child_of_an_earlier_fork_server_gets_the_variable(tmp_path):
 
 
 def test_arn_of_an_access_point_names_the_cause(production, new_client):
-    with mock_s3(), pytest.raises(RuntimeError, match="has no access points"):
+    with mock_s3(), pytest.raises(RuntimeError, match="does not support access points"):
         new_client(**KEYS).head_bucket(Bucket="arn:aws:s3:us-east-1:123456789012:accesspoint/photos")
 
 

@@ -259,7 +259,7 @@ def test_each_process_of_xdist_has_its_own_server(tmp_path):
     )
     servers = {line for line in done.stdout.splitlines() if line.startswith("gw")}
     assert len(servers) == len({line.split()[1] for line in servers}) == 2, done.stdout
-    assert "the fixture s3_client needs boto3: pip install boto3" in done.stdout
+    assert "the s3_client fixture needs boto3: pip install boto3" in done.stdout
     assert "2 failed, 4 passed" in done.stdout
 
 

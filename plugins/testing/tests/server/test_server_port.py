@@ -20,7 +20,7 @@ def test_first_server_gets_the_named_port_and_the_second_a_free_one(capfd):
             first.create_bucket("photos")
             second.create_bucket("photos")
     warnings = capfd.readouterr().err
-    assert warnings.count(f"another test server has the port {port}") == 1
+    assert warnings.count(f"another test server is using port {port}") == 1
     assert "server.host: 0.0.0.0 has no effect" in warnings
 
 

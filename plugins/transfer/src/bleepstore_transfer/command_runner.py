@@ -60,15 +60,17 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
         parser.add_argument("--prefix", default="", metavar="TEXT", help="only keys with this prefix")
         parser.add_argument("--overwrite", action="store_true", help="replace objects that differ")
         parser.add_argument("--verify", action="store_true", help="read all copies and compare their digests")
-        parser.add_argument("--dry-run", action="store_true", help="change nothing, show what would be done")
+        parser.add_argument(
+            "--dry-run", action="store_true", help="show what would be done without changing anything"
+        )
 
 
 def warn_of_live_objects(services: Services) -> None:
     """Say where the objects come from, because a clean result would seem to prove that a backup has them."""
     if gateway_of(services) is not None and (services.is_trial or is_backup(services.directory)):
         print_error(
-            f"{services.directory}: has only metadata from a backup. This command reads the objects that are "
-            "now in the folder or cloud: the backup has no copy of them"
+            f"{services.directory}: contains only metadata from a backup. This command reads the objects "
+            "that are now in the folder or cloud: the backup has no copy of them"
         )
 
 

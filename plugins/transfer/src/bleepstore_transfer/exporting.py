@@ -53,7 +53,7 @@ def configure(parser: ArgumentParser) -> None:
     s3_endpoint.add_options(parser)
     add_options(parser)
     add_point_options(parser)
-    text = "with the URL of backups in place of DIR: their key (default: backup.key_file)"
+    text = "key file for the backups, if DIR is a backup URL (default: backup.key_file)"
     parser.add_argument("--key-file", metavar="FILE", type=Path, help=text)
     parser.set_defaults(arrange=_arrange, url=None)
 
@@ -82,8 +82,8 @@ def run(options: Namespace) -> int:
 async def _export(options: Namespace, services: Services, report: Report) -> None:
     if gateway_of(services) is not None and _is_backup(options, services):
         raise CommandFailed(
-            f"{services.directory}: has only the metadata of a gateway or a served folder, and no objects: "
-            "export from that store"
+            f"{services.directory}: contains only the metadata of a gateway or a served folder, and no "
+            "objects: export from that store"
         )
     warn_of_live_objects(services)
     buckets = [bucket async for bucket in all_buckets(services, options.bucket)]
@@ -145,7 +145,8 @@ async def _report_older(services: Services, bucket: BucketRecord, prefix: str, r
         return
     if older:
         text = (
-            f"{older:,} {'is' if older == 1 else 'are'} not exported: an export has only the latest versions"
+            f"{older:,} {'is' if older == 1 else 'are'} not exported: an export contains only the latest "
+            "versions"
         )
         report.add_note("older versions", bucket.name, "", text, number=older, versions=older)
 
@@ -187,7 +188,7 @@ async def _report_unscanned(options: Namespace, services: Services, report: Repo
     """
     gateway = gateway_of(services)
     assert gateway is not None
-    text = "not exported, as no scan has seen this state: run `bleepstore rescan --fix`, and export again"
+    text = "not exported because no scan has seen this state: run `bleepstore rescan --fix`, and export again"
     upstream = upstream_of(services, gateway, _ClosedFolders(report), options.bucket)
     async for name in upstream.buckets():
         async for found in upstream.objects(name, options.prefix):
@@ -219,7 +220,7 @@ def _target(options: Namespace, services: Services, buckets: int) -> Target:
         check_ordinary_folder(options.destination, "the path of an ordinary folder, or s3://BUCKET")
         root = Path(options.destination).absolute()
         if is_data_directory(root):
-            raise CommandFailed(f"{root} is a data directory of BleepStore: export to another directory")
+            raise CommandFailed(f"{root} is a BleepStore data directory: export to another directory")
         check_outside(services.settings, root)
         return TreeTarget(root, services)
     place = s3_endpoint.parse_url(options.destination)
@@ -266,7 +267,7 @@ class Export:
                 self._report.count("there already")
                 self._report.progress.spared += row.size
             elif state is State.OTHER and not self._overwrite:
-                text = "the destination has another object with this key: --overwrite replaces it"
+                text = "the destination has a different object with this key: --overwrite replaces it"
                 self._report.add_finding("differs", bucket.name, row.key, text)
                 return
             elif self._dry_run:

@@ -42,11 +42,11 @@ from bleepstore_transfer.store_folders import is_data_directory
 from bleepstore_transfer.tree_source import TreeSource, has_only_objects
 from bleepstore_transfer.verifying import verify_stored
 
-NEEDS_SOURCE = "only a gateway can import without a SOURCE: name a directory or s3://..."
-NO_SETTINGS = "--settings needs whole buckets of another S3 server as SOURCE: s3://[BUCKET]"
+NEEDS_SOURCE = "only a gateway can import without a SOURCE: specify a directory or s3://..."
+NO_SETTINGS = "--settings needs whole buckets on another S3 server as SOURCE: s3://[BUCKET]"
 WITHOUT_METADATA = (
-    "is read as a directory, without MinIO's content types, metadata and settings: to keep them, name the "
-    "whole volume as SOURCE, select buckets with --bucket, and enable the plugin minio_compat"
+    "is read as a directory, without MinIO's content types, metadata and settings: to keep them, pass the "
+    "whole volume as SOURCE, select buckets with --bucket, and enable the minio_compat plugin"
 )
 
 
@@ -59,7 +59,7 @@ def configure(parser: ArgumentParser) -> None:
     s3_endpoint.add_options(parser)
     text = "import all versions and delete markers of an S3 server, as replicas: the later write wins"
     parser.add_argument("--replica", action="store_true", help=text)
-    text = "also copy policy, versioning, lifecycle rules and the other settings of an S3 server's buckets"
+    text = "also copy bucket settings from an S3 server, such as policies, versioning and lifecycle rules"
     parser.add_argument("--settings", action="store_true", dest="settings_too", help=text)
     text = "take over the objects of a gateway whose metadata.db is lost"
     parser.add_argument("--claim", action="store_true", help=text)
@@ -90,7 +90,7 @@ def run(options: Namespace) -> int:
     preview = partial(_preview, options)
     if options.source is not None and not _is_from_server(options):
         remedy = "upload files with `aws s3 sync`, or import from a running server with s3://"
-        if reason := system.not_on_windows("import from a folder or a volume of MinIO", remedy):
+        if reason := system.not_on_windows("import from a folder or a MinIO volume", remedy):
             raise CommandFailed(reason)
         try:
             source = open_source(options)
@@ -124,7 +124,9 @@ def _check(options: Namespace) -> None:
     if options.claim and options.dry_run:
         raise CommandFailed("--claim and --dry-run cannot be used together")
     if options.replica and options.overwrite:
-        raise CommandFailed("--replica and --overwrite cannot be used together: replicas replace no versions")
+        raise CommandFailed(
+            "--replica and --overwrite cannot be used together: replicas never replace versions"
+        )
     if options.directory is not None and options.source is None:
         _check_directory(options)
     if options.into is not None and not is_bucket_name(options.into):
@@ -144,7 +146,7 @@ def _check_tree_source(options: Namespace) -> None:
     root = Path(options.source)
     store = options.directory or "DIR"
     if options.into is None and (volume := _only_volume(root)):
-        text = f"has only a data directory of MinIO: {minio_volumes.how_to_import(volume, store)}"
+        text = f"contains only a MinIO data directory: {minio_volumes.how_to_import(volume, store)}"
         raise CommandFailed(f"{root} {text}")
     _check_tree(root, store)
     if any(map(minio_volumes.has_plain_files, (root, root.absolute().parent))):
@@ -168,10 +170,10 @@ def _is_from_server(options: Namespace) -> bool:
 def _check_tree(root: Path, store: str) -> None:
     """Refuse a directory whose files are not objects. Raises CommandFailed."""
     if is_data_directory(root):
-        text = "is a data directory of BleepStore: run `bleepstore export` on it, and import the result"
+        text = "is a BleepStore data directory: run `bleepstore export` on it, and import the result"
         raise CommandFailed(f"{root} {text}")
     if not has_only_objects(root) and minio_volumes.is_volume(root):
-        text = "has the files of MinIO, which are not objects"
+        text = "contains MinIO's internal files, which are not objects"
         raise CommandFailed(f"{root} {text}: {minio_volumes.how_to_import(root, store, directly=False)}")
 
 
@@ -333,7 +335,7 @@ async def _adopt(
         report.count("here already")
     elif row is not None and not options.overwrite:
         remedy = "update the store with --overwrite or `bleepstore rescan --fix`"
-        report.add_finding("changed", found.bucket, key, f"{upstream.place} has another object: {remedy}")
+        report.add_finding("changed", found.bucket, key, f"{upstream.place} has a different object: {remedy}")
         return
     elif options.dry_run or bucket is None:
         report.count("to import")

@@ -102,7 +102,7 @@ class Importer:
             self._report.progress.spared += item.size
         elif row is not None and not self._overwrite:
             self._add_finding(
-                "changed", item, "the store has another object with this key: --overwrite replaces it"
+                "changed", item, "the store has a different object with this key: --overwrite replaces it"
             )
             return
         elif self._dry_run or bucket is None:
@@ -137,7 +137,7 @@ class Importer:
             self._add_finding("unusable", item, str(error))
         except Unavailable as error:
             self._backend.failed(error)
-            self._add_finding("unreadable", item, str(error) or "the storage backend does not answer")
+            self._add_finding("unreadable", item, str(error) or "the storage backend is not responding")
         except ObjectFault as error:
             if not error.answered:
                 self._outside.failed(error)

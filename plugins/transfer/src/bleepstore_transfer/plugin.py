@@ -24,7 +24,7 @@ class TransferPlugin:
             ),
             CommandSpec(
                 name="export",
-                help="copy objects of a store or a backup to a directory or another S3 server",
+                help="copy objects from a store or a backup to a directory or another S3 server",
                 module="bleepstore_transfer.exporting",
                 store=True,
                 group="Backup and repair",
@@ -32,7 +32,7 @@ class TransferPlugin:
             ),
             CommandSpec(
                 name="rescan",
-                help="compare the metadata with a served folder, or with the cloud of a stopped gateway",
+                help="compare the metadata with a served folder, or with the cloud behind a stopped gateway",
                 module="bleepstore_transfer.rescan_command",
                 store=True,
                 group="Backup and repair",

@@ -45,9 +45,9 @@ POSTPONED = (
 def check_store(services: Services) -> None:
     """Check that the store can have replicas. Raises CommandFailed."""
     if not services.objects.keeps_versions:
-        raise CommandFailed("--replica needs versioning, which a gateway does not have: import without it")
+        raise CommandFailed("--replica needs versioning, which a gateway does not support: import without it")
     if services.metadata.replication is None:
-        raise CommandFailed("--replica needs replication, which the metadata engine does not have")
+        raise CommandFailed("--replica needs replication, which the metadata engine does not support")
 
 
 async def import_replicas(
@@ -133,9 +133,7 @@ class ReplicaImporter(Importer):
             return
         for item, kind, replica, existing in steps:
             if kind == SUPERSEDED:
-                text = (
-                    "a delete marker is left out, because the source has a version from this store above it"
-                )
+                text = "a delete marker is skipped because the source has a newer version from this store"
                 report.add_note(kind, item.bucket, item.key, text)
             elif replica is None or bucket is None or self._dry_run:
                 report.count(kind)
@@ -196,6 +194,6 @@ class ReplicaImporter(Importer):
             return lock
         if lock is not None and bucket.name not in self._unlocked:
             self._unlocked.add(bucket.name)
-            text = "the bucket has no object lock here, so its versions lose retention and legal hold"
+            text = "the destination bucket has no object lock, so its versions lose retention and legal hold"
             self._report.add_note("without locks", bucket.name, "", text)
         return None

@@ -33,7 +33,7 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     if find_spec("bleepstore_upkeep") is None:
         raise CommandFailed(
-            "the command rescan needs the plugin upkeep, which is not installed: reinstall bleepstore-core"
+            "the rescan command needs the upkeep plugin, which is not installed: reinstall bleepstore-core"
         )
     store = partial(options.open_store, shared=options.settings.storage.backend == "files")
     return asyncio.run(run_on_store(options, store, partial(_rescan, options)))

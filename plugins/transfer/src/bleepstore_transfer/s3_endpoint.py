@@ -70,9 +70,9 @@ def is_opaque(answer: Mapping[str, Any]) -> bool:
 
 
 def add_options(parser: ArgumentParser) -> None:
-    text = "URL of the S3 server (default: AWS_ENDPOINT_URL or the profile of boto3, otherwise AWS)"
+    text = "URL of the S3 server (default: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)"
     parser.add_argument("--endpoint", metavar="URL", help=text)
-    text = "profile of the AWS configuration with the credentials (default: the credentials that boto3 finds)"
+    text = "AWS profile to take credentials from (default: the credentials that boto3 finds)"
     parser.add_argument("--profile", metavar="NAME", help=text)
     parser.add_argument("--region", metavar="NAME", help="region of the S3 server")
 
@@ -127,7 +127,7 @@ class Endpoint:
             raise Failed(_one_line(error)) from error
         except UnicodeEncodeError as error:
             raise Failed(
-                "a header or a name has characters that are not ASCII, and cannot be sent", "Unsendable"
+                "a header or name contains non-ASCII characters and cannot be sent", "Unsendable"
             ) from error
 
 

@@ -43,9 +43,9 @@ LOCK_ALONE = (
     b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
 )
 """Set before the objects, so that replicas keep their locks. A default retention would lock all of them."""
-SET_AGAIN = "set them again, with the accounts and targets of this server"
+SET_AGAIN = "set them again using this server's accounts and targets"
 UNPROTECTED = (
-    "the bucket here lacks the versioning or object lock of the source, so the rules would delete more"
+    "the destination bucket lacks the source's versioning or object lock, so the rules would delete more"
 )
 
 
@@ -117,12 +117,12 @@ class SettingsImport:
                     problem = str(error)
                     break
                 unknown.append(setting.name)
-                problem = "the keys may not read them"
+                problem = "the credentials are not allowed to read them"
         # Keys that were given each right by name for an earlier release lack the one for the default class.
         if unknown and unknown != [DEFAULT_CLASS.name] and self._options.settings_too:
             self._report.add_finding("unreadable", bucket, "", f"{', '.join(unknown)}: {problem}")
         elif unknown:
-            self._report.add_omission(bucket, unknown, f"not known whether they are set: {problem}")
+            self._report.add_omission(bucket, unknown, f"cannot tell whether they are set: {problem}")
         return documents
 
     async def _import(self, bucket: str, setting: Setting, translation: Translation) -> str | None:
@@ -139,7 +139,7 @@ class SettingsImport:
         if setting is OBJECT_LOCK and existing == meaning(setting, LOCK_ALONE):
             existing = None
         if existing is not None and not (options.settings_too and options.overwrite):
-            return "the bucket here has its own: --settings --overwrite replaces them"
+            return "the destination bucket has its own: --settings --overwrite replaces them"
         if not options.settings_too:
             return "--settings copies them"
         if options.dry_run:

@@ -57,7 +57,7 @@ class Translator:
         if not self._is_active:
             print_error(dialect.notice)
         elif services is None or services.metadata.fresh:
-            print_error(f"the new store has the rules of the source (server.dialect: {name})")
+            print_error(f"the new store follows the source's rules (server.dialect: {name})")
 
     def translate(self, setting: Setting, document: bytes) -> Translation:
         return self._dialect.translate(setting.query, document, is_active=self._is_active)

@@ -65,7 +65,7 @@ class TreeSource(Source):
             raise CommandFailed(f"{root} is not a directory")
         if into is not None and (root / INDEX).exists():
             raise CommandFailed(
-                f"{root} is an export of several buckets: with --into, name the subdirectory of one bucket"
+                f"{root} is an export of several buckets: with --into, specify the subdirectory of one bucket"
             )
 
     async def buckets(self, only: Collection[str]) -> AsyncIterator[str]:
@@ -152,13 +152,13 @@ class TreeSource(Source):
             if entry.is_dir(follow_symlinks=False):
                 if is_data_directory(Path(entry.path)):
                     self._report.add_finding(
-                        "unusable", entry.name, "", "skipped, as this is a data directory of BleepStore"
+                        "unusable", entry.name, "", "skipped because this is a BleepStore data directory"
                     )
                 elif is_selected(entry.name, list(only), self._report):
                     yield from self._folder(entry.name, Path(entry.path), prefix)
             elif not only:
                 self._report.add_finding(
-                    "unusable", entry.name, "", "skipped, as it is outside the subdirectories of buckets"
+                    "unusable", entry.name, "", "skipped because it is outside the bucket subdirectories"
                 )
 
     def _folder(self, bucket: str, folder: Path, prefix: str) -> Iterator[Item]:
@@ -171,13 +171,13 @@ class TreeSource(Source):
                     self._report.count("ignored")
                 elif entry.is_dir(follow_symlinks=False):
                     if self._is_of_minio(entry):
-                        text = "skipped, as only MinIO can read this folder: import from a running MinIO"
+                        text = "skipped because only MinIO can read this folder: import from a running MinIO"
                         self._report.add_finding("unusable", bucket, relative, text)
                     else:
                         above.append(Path(entry.path))
                 elif not entry.is_file(follow_symlinks=False):
                     self._report.add_finding(
-                        "unusable", bucket, relative, "skipped, as it is not a regular file"
+                        "unusable", bucket, relative, "skipped because it is not a regular file"
                     )
                 elif (item := self._item(bucket, relative, entry)) and item.key.startswith(prefix):
                     yield item

@@ -121,7 +121,9 @@ class TreeTarget(Target):
             raise ObjectFault(f"{path}: {error.strerror or error}") from error
         self._tell_index(bucket, path, row)
         if reason and self._report is not None:
-            self._report.add_note("escaped", bucket.name, row.key, f"saved as {path}, as {reason}", path=path)
+            self._report.add_note(
+                "escaped", bucket.name, row.key, f"saved as {path} because {reason}", path=path
+            )
 
     def _put_whole(self, file: tuple[Path, ObjectRecord, bytes]) -> None:
         """Write a small file, in a thread. Raises OSError."""

@@ -89,9 +89,7 @@ class VersionSource(EndpointSource):
             previous = after
             after = {name: page[f"Next{name}"] for name in _MARKERS if page.get(f"Next{name}")}
             if after in ({}, previous):
-                raise Failed(
-                    "the listing of versions is incomplete, and has no marker to continue", "Listing"
-                )
+                raise Failed("the version listing is truncated but has no continuation marker", "Listing")
 
 
 def _add_order(http_response: Any, parsed: dict[str, Any], **_: object) -> None:

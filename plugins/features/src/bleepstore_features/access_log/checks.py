@@ -29,7 +29,7 @@ async def check(x: Exchange, requested: BucketLoggingStatus) -> BucketLoggingSta
     if enabled is None:
         return None
     if observer is None:
-        message = "This server has no directory for access logs, because of its metadata engine."
+        message = "This server's metadata engine provides no directory for access logs."
         raise S3Error("NotImplemented", message)
     form = enabled.target_object_key_format
     if form is not None:

@@ -75,7 +75,7 @@ class Collector:
             if (taken or dropped) and await asyncio.to_thread(self._write, taken, targets, dropped):
                 self._services.problems.record(LINES_DROPPED)
         except Exception:
-            log.exception("lines of access logs were not written")
+            log.exception("could not write access log lines")
             self._services.problems.record(LINES_DROPPED)
         finally:
             self._writing = None
@@ -155,7 +155,7 @@ class Collector:
         try:
             if taken and self._files.append(taken, targets, self._services.clock()):
                 dropped += len(taken)
-                reason = "the undelivered lines have the maximum size (bucket_logging.backlog)"
+                reason = "the undelivered lines have reached the size limit (bucket_logging.backlog)"
         except OSError as error:
             dropped += len(taken)
             reason = str(error)
@@ -181,5 +181,5 @@ class Collector:
 
 def note_dropped(services: Services, count: int, reason: str) -> None:
     """Log and count lines that will not be in any bucket."""
-    log.error("dropped %d lines of access logs: %s", count, reason)
+    log.error("dropped %d access log lines: %s", count, reason)
     DROPPED_LINES.add(services, count=count)

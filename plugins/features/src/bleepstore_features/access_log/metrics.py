@@ -5,7 +5,7 @@ from bleepstore.metrics import MetricFamily, SharedCounter
 
 DROPPED_LINES = SharedCounter(
     name="bleepstore_dropped_log_lines",
-    help="Lines of access logs that could not be written to their bucket.",
+    help="Access log lines that could not be written to their bucket.",
 )
 
 

@@ -12,9 +12,9 @@ REFUSED = "access-log-refused"
 LINES_DROPPED = Problem(
     kind="access-log-dropped",
     severity="critical",
-    text="Lines of access logs were dropped, so the logs in the target buckets have gaps.",
-    remedy='The server\'s log has the cause, in a line with "lines of access logs". Correct it, then run '
-    "`bleepstore status --acknowledge access-log-dropped`.",
+    text="Access log lines were dropped, so the logs in the target buckets have gaps.",
+    remedy='Search the server log for "access log lines" to find the cause. Fix it, then run `bleepstore '
+    "status --acknowledge access-log-dropped`.",
     is_loss=True,
 )
 """The text is always the same, so that further drops do not write the record again."""
@@ -31,7 +31,7 @@ def _refused(account: str, cases: str) -> Problem:
         kind=REFUSED,
         subject=account,
         severity="warning",
-        text=f"Target buckets refuse access logs, and the oldest lines will be dropped: {cases}.",
-        remedy="Allow the writes in the policy or the public access block of the target bucket. To give "
-        "up the lines, delete the files in access-log/refused/ next to the database.",
+        text=f"Target buckets are refusing access logs, and the oldest lines will be dropped: {cases}.",
+        remedy="Allow the writes in the target bucket's policy or public access block. To discard the lines, "
+        "delete the files in access-log/refused/ next to the database.",
     )

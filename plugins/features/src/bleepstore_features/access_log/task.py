@@ -62,7 +62,7 @@ async def run(services: Services, due_at: float) -> None:
             failed = False
         except OUTAGES as error:
             if not failed:
-                log.warning("access logs cannot be written into their buckets, will try again: %s", error)
+                log.warning("cannot write access logs to their buckets, will retry: %s", error)
             failed = True
             report_crash(
                 services, "access-log", error, ran=time.monotonic() - now, delay=POLL_INTERVAL, per="node"
@@ -93,7 +93,7 @@ class Delivery:
             if not await self._write(path.name, own, _target(**described[digest])):
                 dropped = await asyncio.to_thread(self._refused.add, path.name, own, described[digest])
                 if dropped:
-                    reason = "refused lines have the maximum size (half of bucket_logging.backlog)"
+                    reason = "refused lines have reached the size limit (half of bucket_logging.backlog)"
                     note_dropped(self._services, dropped, reason)
                     self._services.problems.record(LINES_DROPPED)
         await asyncio.to_thread(path.unlink)
@@ -137,13 +137,15 @@ class Delivery:
             try:
                 await target.put(self._services, key, "".join(texts).encode())
             except MetadataDamaged as error:
-                self._note_refusal(digest, target.owner, f"the access log of {target.source} waits: {error}")
+                self._note_refusal(
+                    digest, target.owner, f"the access log of {target.source} is delayed: {error}"
+                )
                 return False
             except OUTAGES:
                 raise
             except Exception as error:
                 if isinstance(error, S3Error) and error.code == "AccessDenied":
-                    text = f"the access log of {target.source} waits: {_reason(error)}"
+                    text = f"the access log of {target.source} is delayed: {_reason(error)}"
                     self._note_refusal(digest, target.owner, text)
                     return False
                 reason = f"bucket {target.bucket} does not accept them: {_reason(error)}"

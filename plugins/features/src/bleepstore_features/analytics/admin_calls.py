@@ -20,7 +20,7 @@ async def run_analytics(call: Call) -> Json:
         message = f"{bucket.name} has no analytics configuration with a DataExport."
         raise AdminError("NoSuchConfiguration", message)
     exports = await write_exports(call.services, bucket, analyses)
-    log.info("%s has written the storage class analyses of %s", call.caller, bucket.name)
+    log.info("%s wrote the storage class analyses of %s", call.caller, bucket.name)
     return {"exports": [asdict(export) for export in exports]}
 
 

@@ -16,8 +16,8 @@ TIMEOUT = 3600.0
 
 def configure(parser: ArgumentParser) -> None:
     actions = parser.add_subparsers(metavar="ACTION", required=True)
-    now = actions.add_parser("run", help="write the storage class analyses of a bucket now")
-    now.add_argument("bucket", type=whole_bucket, metavar="BUCKET", help="the bucket that is analysed")
+    now = actions.add_parser("run", help="write a bucket's storage class analyses now")
+    now.add_argument("bucket", type=whole_bucket, metavar="BUCKET", help="the bucket to analyze")
     add_options(now)
 
 

@@ -20,7 +20,7 @@ class AnalyticsPlugin(Feature):
     commands = (
         CommandSpec(
             name="analytics",
-            help="write the storage class analyses of a bucket now",
+            help="write a bucket's storage class analyses now",
             module="bleepstore_features.analytics.commands",
             parent="admin",
             examples=("bleepstore admin analytics run photos",),

@@ -67,7 +67,7 @@ async def run_inventory(call: Call) -> Json:
         report = await write_report(call.services, bucket, inventory)
     except ReportFailed as failure:
         raise InventoryError("ReportFailed", f"{failure}.") from failure
-    log.info("%s has written the inventory report %s of %s", call.caller, inventory.id, bucket.name)
+    log.info("%s wrote inventory report %s of %s", call.caller, inventory.id, bucket.name)
     return asdict(report)
 
 

@@ -60,7 +60,7 @@ async def check(x: Exchange, requested: InventoryConfiguration) -> None:
     ):
         raise S3Error("MalformedXML")
     if destination.format == "ORC":
-        raise S3Error("NotImplemented", "The format ORC is not implemented. Use Parquet or CSV.")
+        raise S3Error("NotImplemented", "The ORC format is not implemented. Use Parquet or CSV.")
     if not can_write(destination.format):
         raise S3Error("NotImplemented", f"{NEEDS_PYARROW}.")
     if requested.filter is not None:

@@ -20,9 +20,7 @@ def configure(parser: ArgumentParser) -> None:
     listing.set_defaults(act=_list)
     now = actions.add_parser("run", help="write inventory reports now, and wait until they are complete")
     now.set_defaults(act=_run)
-    now.add_argument(
-        "bucket", type=whole_bucket, metavar="BUCKET", help="the bucket that the reports describe"
-    )
+    now.add_argument("bucket", type=whole_bucket, metavar="BUCKET", help="the bucket to report on")
     now.add_argument("id", nargs="?", metavar="ID", help="only this configuration (default: all enabled)")
     for action in (listing, now):
         add_options(action)

@@ -18,7 +18,7 @@ from bleepstore_features.inventory import INVENTORY
 
 NEEDS_PYARROW = (
     "Parquet needs the Python package pyarrow, which is not installed on this server: run pip install "
-    "pyarrow (with pipx or uv, add the extra inventory) and restart it, or use the format CSV"
+    "pyarrow (with pipx or uv, add the inventory extra) and restart the server, or use the CSV format"
 )
 """Clients get this text, so it has no command with the paths of the installation."""
 

@@ -33,7 +33,7 @@ MAX_WAIT = 60 * 60.0
 """Seconds without progress after which a task fails with its temporary error."""
 RESTART_DELAY = 5.0
 """Seconds for which a worker rests after an unexpected error."""
-WAITING = "waits to retry a job"
+WAITING = "waiting to retry a job"
 
 
 class _Wait(NamedTuple):
@@ -76,7 +76,7 @@ class Retries:
         interval = min(max((now - begun) / 2, MIN_INTERVAL), MAX_INTERVAL)
         self._waits[record.id] = _Wait(phase(record.status), progress(record), begun, now + interval)
         if wait is None:
-            log.warning("job %s waits and is retried: %s", record.id, error)
+            log.warning("job %s will be retried: %s", record.id, error)
         with suppress(Refused, MetadataFull, MetadataDamaged):
             await job.show_wait(_cause(error))
 
@@ -139,7 +139,7 @@ class AccountWorker(ABC):
             except Exception as error:
                 if not isinstance(error, MetadataBusy | MetadataOutage):  # the engine logs these once
                     log.exception("background task %s failed for account %s", self.name, self.owner)
-                self.state = f"failed and starts again: {error}"
+                self.state = f"failed and will restart: {error}"
                 self.progress = None
                 delay = RESTART_DELAY
             await asyncio.sleep(delay)

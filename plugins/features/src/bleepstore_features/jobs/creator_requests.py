@@ -113,7 +113,7 @@ class CreatorRequests:
         """Send a request. ``task``: the number of the task that it does. The caller must close a stream."""
         check_bucket_name(request.bucket)
         if request.key == "":  # the request would be about the bucket
-            raise S3Error("InvalidArgument", "The key of an object cannot be empty.")
+            raise S3Error("InvalidArgument", "The object key cannot be empty.")
         services = replace(self._services, authenticators=self._authenticators)
         body = request.body
         if task is not None:

@@ -24,13 +24,13 @@ class JobError(S3Error):
         "BadRequestException": (400, "The request is invalid."),
         "IdempotencyException": (
             400,
-            "The ClientRequestToken was used for a job with other parameters or another creator.",
+            "The ClientRequestToken was used for a job with different parameters or a different creator.",
         ),
         "InvalidNextTokenException": (400, "The nextToken is invalid."),
         "InvalidRequestException": (400, "The request is invalid."),
-        "JobStatusException": (400, "The status of the job does not allow this change."),
+        "JobStatusException": (400, "The job's status does not allow this change."),
         "NotFoundException": (404, "No such job."),
-        "TooManyRequestsException": (429, "The account has too many jobs that have not ended."),
+        "TooManyRequestsException": (429, "The account has too many unfinished jobs."),
         "TooManyTagsException": (400, "A job can have at most 50 tags."),
     }
 

@@ -74,7 +74,7 @@ async def stored_tasks(
             values += sum(map(piece.count, b",[{"))
             if len(content) > MAX_INVENTORY_BYTES or values > MAX_INVENTORY_VALUES:
                 raise JobFailed(
-                    INVALID, "The manifest is too large for the manifest.json of an inventory report."
+                    INVALID, "The manifest is too large to be the manifest.json of an inventory report."
                 )
             yield None
     bucket, fields, files = _inventory(content)
@@ -98,7 +98,7 @@ async def _read(requests: CreatorRequests, request: S3Request, name: str) -> Asy
         if is_temporary(error):
             raise
         code = "ManifestNotFound" if error.status == 404 else _FAILURES.get(error.code, "ManifestUnreadable")
-        cause = "its ETag is not that of the job" if error.status == 412 else error.message
+        cause = "its ETag does not match the ETag in the job" if error.status == 412 else error.message
         if request.key and request.key in cause and request.key not in name:
             cause = error.code
         raise JobFailed(code, f"{name} cannot be read: {cause}") from error
@@ -152,9 +152,9 @@ async def _gunzip(pieces: AsyncIterable[bytes], name: str, md5: str) -> AsyncIte
                 rest = reader.unused_data if reader.eof else reader.unconsumed_tail
         yield reader.flush()
     except zlib.error:
-        raise JobFailed(INVALID, f"{name} is not gzip.") from None
+        raise JobFailed(INVALID, f"{name} is not a gzip file.") from None
     if not reader.eof or md5 not in ("", digest.hexdigest()):
-        raise JobFailed(INVALID, f"{name} was changed: its MD5 differs.")
+        raise JobFailed(INVALID, f"{name} was changed: its MD5 does not match.")
 
 
 class NewTask(NamedTuple):
@@ -197,7 +197,9 @@ def _decode(decoder: codecs.IncrementalDecoder | None, data: bytes, *, is_last: 
     try:
         return "" if decoder is None else decoder.decode(data, is_last)
     except UnicodeError:
-        raise JobFailed(INVALID, "The manifest begins as UTF-16 and is not. Save it as UTF-8.") from None
+        raise JobFailed(
+            INVALID, "The manifest starts like UTF-16 but is not valid UTF-16. Save it as UTF-8."
+        ) from None
 
 
 def parse_line(line: str, place: str, fields: Sequence[str], *, no_version: str = "") -> NewTask | None:
@@ -231,11 +233,13 @@ def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
     bucket = values["Bucket"].strip()
     version = unquote(values.get("VersionId", "").strip())
     if not is_bucket_name(bucket):
-        raise ValueError("the field Bucket is not the name of a bucket. A manifest has no title line.")
+        raise ValueError(
+            "the Bucket field is not a valid bucket name. A manifest must not have a header row."
+        )
     try:
         key = unquote_plus(values["Key"], errors="strict")
     except UnicodeDecodeError:
         raise ValueError("the key is not URL-encoded UTF-8. Write a percent sign as %25.") from None
     if not 0 < len(key.encode()) <= MAX_FIELD_BYTES or len(version) > MAX_FIELD_BYTES:
-        raise ValueError(f"the key is empty, or a field has more than {MAX_FIELD_BYTES} bytes.")
+        raise ValueError(f"the key is empty, or a field is longer than {MAX_FIELD_BYTES} bytes.")
     return NewTask(bucket, key, printable(version) or (no_version if "VersionId" in values else ""))

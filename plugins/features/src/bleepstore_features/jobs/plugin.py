@@ -107,14 +107,13 @@ async def _restored_jobs(services: Services) -> Sequence[Problem]:
             kind="restored-jobs",
             severity="warning",
             text=(
-                "The store was restored to an earlier state, and these batch jobs wait for a confirmation: "
-                f"{_first(ids)}."
+                "The store was restored to an earlier state, and these batch jobs are waiting for "
+                f"confirmation: {_first(ids)}."
             ),
             remedy=(
-                f"With a key of the job's account, check it with `bleepstore batch show {ids[0]}`. Then run "
-                f"`bleepstore batch confirm {ids[0]}` or `bleepstore batch cancel {ids[0]}`."
-                + " Do the same for the other jobs."
-                * (len(ids) > 1)
+                "Using credentials for the job's account, review the job with `bleepstore batch show "
+                f"{ids[0]}`. Then run `bleepstore batch confirm {ids[0]}` or `bleepstore batch cancel "
+                f"{ids[0]}`." + " Do the same for the other jobs." * (len(ids) > 1)
             ),
         ),
     )

@@ -47,7 +47,7 @@ class Preparer(AccountWorker):
         record = await self.retries.next_job(self.statuses)
         if record is not None:
             job = BatchJob(self.services, record)
-            self.state = f"prepares job {record.id}"
+            self.state = f"preparing job {record.id}"
             await self.attempt(job, _prepare(job))
         return record is not None
 
@@ -92,7 +92,7 @@ async def _wait_for_upload(job: BatchJob) -> None:
         deadline += (record.total - job.record.total) / MIN_UPLOAD_RATE
         deadline, job.record = min(deadline, monotonic() + UPLOAD_TIMEOUT), record
         if monotonic() > deadline:
-            raise JobFailed(INVALID, f"The upload of the manifest has stalled after {record.total:,} lines.")
+            raise JobFailed(INVALID, f"The manifest upload stalled after {record.total:,} lines.")
         await asyncio.sleep(POLL_INTERVAL)
 
 
@@ -131,7 +131,7 @@ async def add_tasks(job: BatchJob, space: TaskSpace, tasks: list[NewTask]) -> No
         # If it waited, its tasks would keep the space that a smaller job needs.
         raise JobFailed(
             "InsufficientStorage",
-            f"The disk is full after {job.record.total:,} tasks were stored. Delete fewer objects first.",
+            f"The disk filled up after {job.record.total:,} tasks were stored. Delete fewer objects first.",
         ) from error
 
 

@@ -98,7 +98,7 @@ class Canceller(AccountWorker):
     async def step(self) -> bool:
         if record := await self.retries.next_job(self.ending):
             job = BatchJob(self.services, record)
-            self.state = f"ends job {record.id}"
+            self.state = f"finishing job {record.id}"
             await self.attempt(job, _end(job) if record.ended is None else job.apply(ForgetJobTasks))
         return record is not None
 
@@ -120,14 +120,14 @@ class Runner(Canceller):
             job, request_of = self._running
             job.record = record
             self.progress = record.done / record.total
-            self.state = f"runs job {record.id}"
+            self.state = f"running job {record.id}"
             await self.attempt(job, self._run_batch(job, request_of))
         return record is not None
 
     async def _run_batch(self, job: BatchJob, request_of: TaskRequests) -> None:
         record = job.record
         if is_dry_run(job.request):  # an earlier release has accepted its confirmation
-            await job.fail(JobFailed("DryRun", "The job is a dry run, and must not run its tasks."))
+            await job.fail(JobFailed("DryRun", "The job is a dry run and cannot run its tasks."))
             return
         if record.status != ACTIVE:
             for active in await self.reads.queue((ACTIVE,), self.owner):
@@ -214,7 +214,7 @@ async def _run_task(
         raise
     except Exception:
         log.exception("task %d of job %s failed", task.number, job.record.id)
-        return task.number, 500, "InternalError", "The log of the server has the cause."
+        return task.number, 500, "InternalError", "See the server log for the cause."
     return None
 
 

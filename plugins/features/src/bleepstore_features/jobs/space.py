@@ -40,7 +40,8 @@ async def expire_surplus_jobs(services: Services, owner: str, request: bytes) ->
     jobs = await job_reads(services).sizes(owner, open_tasks=False)
     if sum(job.size for job in jobs if job.is_open) > limit + _addition(request):
         message = (
-            f"The open jobs of the account take more than {limit:,} bytes. Cancel some, or wait for them."
+            f"The account's unfinished jobs use more than {limit:,} bytes. Cancel some, or wait for them to "
+            "finish."
         )
         raise JobError("TooManyRequestsException", message)
     ended = [job for job in jobs if not job.is_open]
@@ -94,10 +95,10 @@ class TaskSpace:
         if needed <= self._left + sum(
             job.size for job in jobs if job.is_open and job.status not in CANCELLABLE
         ):
-            raise JobWaits("the tasks of jobs that are ending must be deleted first.")
+            raise JobWaits("the tasks of jobs that are finishing must be deleted first.")
         others = sum(job.size for job in jobs if job.seq != record.seq)
         raise JobFailed(
             "TaskStorageExceeded",
-            f"The jobs of the account may store {limit:,} bytes. Other jobs have {others:,}, and this one "
-            f"has reached the limit after {record.total:,} tasks. Split it, or wait for the other jobs.",
+            f"The account's jobs may store {limit:,} bytes. Other jobs use {others:,}, and this one has "
+            f"reached the limit after {record.total:,} tasks. Split it, or wait for the other jobs.",
         )

@@ -91,7 +91,7 @@ class BatchJob:
 
     async def fail(self, failure: JobFailed) -> None:
         """Stop the job. The runner then writes its report."""
-        log.warning("job %s has failed: %s: %s", self.record.id, failure.code, failure.reason)
+        log.warning("job %s failed: %s: %s", self.record.id, failure.code, failure.reason)
         await self.move(FAILING, *CANCELLABLE, failure_code=failure.code, failure=failure.reason)
 
     async def pages(self, *, failed: bool = False) -> AsyncIterator[Sequence[JobTask]]:

@@ -74,7 +74,9 @@ def task_requests(operation: job_shapes.JobOperation | None, *, archives: bool =
         return _restore(getattr(operation, element.field))
     convert = _OPERATIONS.get(element.name)
     if convert is None:
-        raise bad_request(f"This server does not support {element.name}. It has {', '.join(_OPERATIONS)}.")
+        raise bad_request(
+            f"This server does not support {element.name}. It supports {', '.join(_OPERATIONS)}."
+        )
     return convert(getattr(operation, element.field))
 
 

@@ -25,7 +25,7 @@ def bucket_of(arn: str | None, element: str) -> str:
     """The name in the ARN of a bucket. ``element``: the name of the parameter, for the message."""
     match = _ARN.fullmatch((arn or "").removesuffix("/"))
     if match is None or match[2] is not None or not is_bucket_name(match[1]):
-        raise bad_request(f"{element} must be the ARN of a bucket, such as arn:aws:s3:::photos.")
+        raise bad_request(f"{element} must be a bucket ARN, such as arn:aws:s3:::photos.")
     return match[1]
 
 
@@ -33,7 +33,7 @@ def object_of(arn: str | None, element: str) -> tuple[str, str]:
     """Bucket and key in the ARN of an object."""
     match = _ARN.fullmatch(arn or "")
     if match is None or match[2] is None or not is_bucket_name(match[1]):
-        raise bad_request(f"{element} must be the ARN of an object, such as arn:aws:s3:::lists/manifest.csv.")
+        raise bad_request(f"{element} must be an object ARN, such as arn:aws:s3:::lists/manifest.csv.")
     return match[1], match[2]
 
 
@@ -41,7 +41,7 @@ def time_of(text: str, element: str) -> int:
     """Parse a time in ISO 8601 into milliseconds since 1970."""
     time = parse_iso_time(text)
     if time is None:
-        raise bad_request(f"{element} must be a time in ISO 8601.")
+        raise bad_request(f"{element} must be an ISO 8601 timestamp.")
     return time
 
 

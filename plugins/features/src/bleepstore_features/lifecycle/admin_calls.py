@@ -157,9 +157,9 @@ def _filter(rule: ParsedLifecycleRule, version: Version) -> str:
     if version.marker:
         return "a delete marker has neither size nor tags"
     if rule.larger is not None and version.size <= rule.larger:
-        return f"the object must have more than {rule.larger:,} bytes, and has {version.size:,}"
+        return f"the object must be larger than {rule.larger:,} bytes, but its size is {version.size:,}"
     if rule.smaller is not None and version.size >= rule.smaller:
-        return f"the object must have less than {rule.smaller:,} bytes, and has {version.size:,}"
+        return f"the object must be smaller than {rule.smaller:,} bytes, but its size is {version.size:,}"
     return "the object must have the tags " + ", ".join(f"{key}={value}" for key, value in sorted(rule.tags))
 
 
@@ -180,7 +180,7 @@ async def set_keep_deleted(call: Call) -> Json:
     if type(days) is not int or not 1 <= days <= MAX_DAYS:
         raise AdminError("InvalidArgument", f"days must be a whole number from 1 to {MAX_DAYS}.")
     await keep_deleted(call.services, bucket.id, days)
-    log.info("%s has set that bucket %s keeps deleted objects for %d days", call.caller, bucket.name, days)
+    log.info("%s configured bucket %s to keep deleted objects for %d days", call.caller, bucket.name, days)
     return await get_keep_deleted(call)
 
 
@@ -188,7 +188,7 @@ async def delete_keep_deleted(call: Call) -> Json:
     """DeleteKeepDeleted: turn the setting off. It is no error if it is off."""
     bucket = await _changeable_bucket(call)
     await keep_deleted(call.services, bucket.id, None)
-    log.info("%s has set that bucket %s does not keep deleted objects", call.caller, bucket.name)
+    log.info("%s configured bucket %s not to keep deleted objects", call.caller, bucket.name)
     return await get_keep_deleted(call)
 
 

@@ -22,8 +22,8 @@ MAX_NEWER_VERSIONS = 100
 MAX_NEWER_VERSIONS_AT_MINIO = (1 << 31) - 1
 TARGETS = frozenset(CLASSES) - {"STANDARD", "REDUCED_REDUNDANCY"}
 NO_SUCH_CLASS = (
-    "'{}' is not a storage class that a transition can name. This server has no remote tiers, such as those "
-    "of MinIO: remove the transition, or name a storage class of S3."
+    "'{}' is not a valid storage class for a transition. This server has no remote tiers like MinIO's: "
+    "remove the transition, or use an S3 storage class."
 )
 MIN_DAYS = {"STANDARD_IA": 30, "ONEZONE_IA": 30}
 """Minimum age of an object in days for a transition to this class."""

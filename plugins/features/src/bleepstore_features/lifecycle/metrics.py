@@ -4,7 +4,7 @@ from bleepstore.exchange import Services
 from bleepstore.metrics import MetricFamily, SharedCounter
 
 ACTIONS = SharedCounter(
-    name="bleepstore_lifecycle_actions", help="Actions of lifecycle rules.", labels=["action"]
+    name="bleepstore_lifecycle_actions", help="Actions performed by lifecycle rules.", labels=["action"]
 )
 
 

@@ -76,7 +76,7 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
     if x.services.objects.is_read_only and any(
         rule.status == "Enabled" and rule.expiration is not None for rule in configuration.rules
     ):
-        reason = "this store is a trial" if x.services.is_trial else "the folder is served read-only"
+        reason = "this store is a test restore" if x.services.is_trial else "the folder is served read-only"
         raise S3Error("AccessDenied", f"No rule can expire objects, because {reason}.")
     if not all(rule.id for rule in configuration.rules):
         for rule in configuration.rules:

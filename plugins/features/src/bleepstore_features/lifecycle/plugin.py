@@ -29,7 +29,7 @@ class LifecyclePlugin(Feature):
     commands = (
         CommandSpec(
             name="lifecycle",
-            help="show what the lifecycle rules of a bucket will delete, or why they keep an object",
+            help="show what a bucket's lifecycle rules will delete, or why they keep an object",
             module="bleepstore_features.lifecycle.commands.preview",
             group="Buckets",
             examples=(
@@ -61,7 +61,7 @@ class LifecyclePlugin(Feature):
         async def run(services: Services) -> None:
             settings = services.settings.lifecycle
             if settings.paused:
-                services.report(self.name, "paused by the setting lifecycle.paused")
+                services.report(self.name, "paused by the lifecycle.paused setting")
                 await asyncio.Event().wait()
             await apply_rules(services)
 

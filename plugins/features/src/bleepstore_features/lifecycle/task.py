@@ -483,8 +483,8 @@ def _refusal_problem(account: str, cases: str) -> Problem:
         subject=account,
         severity="warning",
         text=f"Lifecycle rules cannot delete expired files: {cases}.",
-        remedy="Delete the rules, or let the server write to the folder. It tries again each day, and at "
-        "each start.",
+        remedy="Delete the rules, or let the server write to the folder. The server retries daily and at "
+        "startup.",
     )
 
 
@@ -543,7 +543,7 @@ async def _run_and_report(services: Services, bucket: BucketRecord, walk: Walk) 
         if walk.folder_refusal:
             problem = f"; expired files were not deleted: {walk.folder_refusal}"
         if walk.failed_on_full_disk:
-            problem = f"; {walk.failed_on_full_disk:,} failed because the disk is full, will try again"
+            problem = f"; {walk.failed_on_full_disk:,} failed because the disk is full, will retry"
             needs_retry = True
     except RulesChanged:
         # No retry is needed, because new rules make the bucket due again.
@@ -551,7 +551,7 @@ async def _run_and_report(services: Services, bucket: BucketRecord, walk: Walk) 
     except MetadataDamaged as fault:
         problem = f"; stopped: {fault}"
     except StorageFault as fault:
-        problem = f"; stopped, will try again in {seconds_in_words(RETRY_INTERVAL)}: {fault}"
+        problem = f"; stopped, will retry in {seconds_in_words(RETRY_INTERVAL)}: {fault}"
         needs_retry = True
 
     _report(services, bucket, walk, problem)
@@ -609,7 +609,7 @@ async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int
             raise DueWorkFailed(f"{actions} failed because the disk is full")
         if not walk.done:
             return {**done, "skipped": walk.skipped + walk.damaged}
-    raise DueWorkFailed(f"the bucket or its rules still changed after {MAX_WALKS} checks")
+    raise DueWorkFailed(f"the bucket or its rules were still changing after {MAX_WALKS} checks")
 
 
 async def run(services: Services) -> None:

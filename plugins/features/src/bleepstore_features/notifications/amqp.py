@@ -52,7 +52,7 @@ class AmqpTarget(NotificationTarget):
                 raise ConnectionError("no queue receives the message: create or bind a queue") from None
             except DeliveryError:
                 raise ConnectionError(
-                    "the broker rejected the message, for example for a full queue"
+                    "the broker rejected the message, for example because the queue is full"
                 ) from None
             except ChannelClosed as error:
                 # All messages on the channel get this error, even if only one of them is too large.

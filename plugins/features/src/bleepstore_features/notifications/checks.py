@@ -108,8 +108,8 @@ async def check(x: Exchange, requested: NotificationConfiguration) -> Notificati
     has_bridge = requested.event_bridge_configuration is not None
     if has_bridge and not is_lenient:
         message = (
-            "This server has no EventBridge. Remove EventBridgeConfiguration, and add a QueueConfiguration "
-            "with the ARN of a notification target of this server."
+            "This server does not support EventBridge. Remove EventBridgeConfiguration, and add a "
+            "QueueConfiguration with the ARN of a notification target on this server."
         )
         raise S3Error("NotImplemented", message)
     configurations = target_configurations(requested)
@@ -121,7 +121,7 @@ async def check(x: Exchange, requested: NotificationConfiguration) -> Notificati
     arns = (arn_of(one) for one in configurations if not (is_lenient and _is_invented(targets, one)))
     names = _target_names(targets, arns)
     if closed := [arn for name, arn in names.items() if not is_source(x.services, name, x.loaded_bucket)]:
-        raise _invalid_targets(closed, "the bucket is not one of the sources of the target")
+        raise _invalid_targets(closed, "the bucket is not one of the target's sources")
     if new_sinks := x.services.shared.get(NewSinks):  # a node of a cluster does not do this at its start
         await new_sinks.add(x.services)
     if x.headers.get(SKIP_VALIDATION, "").lower() != "true":
@@ -161,7 +161,9 @@ async def _test_in_turn(x: Exchange, names: dict[str, str]) -> None:
         async with asyncio.timeout(TARGET_TIMEOUT):
             await tests.acquire(account)
     except TimeoutError:
-        raise S3Error("SlowDown", "Too many requests test notification targets at the same time.") from None
+        raise S3Error(
+            "SlowDown", "Too many requests are testing notification targets at the same time."
+        ) from None
     try:
         await _test_targets(x, names)
     finally:
@@ -195,7 +197,7 @@ async def _test_targets(x: Exchange, names: dict[str, str]) -> None:
     silent = [arn for arn, answered in zip(names.values(), answers, strict=True) if not answered]
     if silent:
         raise _invalid_targets(
-            silent, "this store is a trial" if x.services.is_trial else "the target does not answer"
+            silent, "this store is a test restore" if x.services.is_trial else "the target does not answer"
         )
     await asyncio.gather(*map(send, names))
 
@@ -229,7 +231,7 @@ def _check_events(events: Sequence[str]) -> None:
         raise S3Error("MalformedXML")
     for event in events:
         if event.startswith(_MINIO_EVENTS):
-            message = f"The event {event[:100]} of MinIO is not implemented. Use the event names of S3."
+            message = f"The MinIO event {event[:100]} is not implemented. Use S3 event names."
             raise S3Error("NotImplemented", message)
         if event in UPLOAD_EVENTS:
             message = f"The event {event} is not implemented. Use s3:ObjectCreated:CompleteMultipartUpload."
@@ -238,14 +240,14 @@ def _check_events(events: Sequence[str]) -> None:
             message = f"A specified event is not supported for notifications: {event[:100]}"
             raise invalid_argument(message, "Event", event)
     if all(event.startswith("s3:ObjectAccessed:") for event in events):
-        message = f"The event {events[0]} of MinIO is not implemented. Use the access log to see reads."
+        message = f"The MinIO event {events[0]} is not implemented. Use the access log to see reads."
         raise S3Error("NotImplemented", message)
 
 
 def _check_ids(ids: Iterable[str], *, unique: bool) -> None:
     for id, count in Counter(ids).items():
         if len(id) > MAX_ID_LENGTH:
-            raise invalid_argument(f"The Id has more than {MAX_ID_LENGTH} characters.", "Id", id)
+            raise invalid_argument(f"The Id is longer than {MAX_ID_LENGTH} characters.", "Id", id)
         if unique and count > 1:
             raise invalid_argument("Same ID used for multiple configurations. IDs must be unique", "Id", id)
 

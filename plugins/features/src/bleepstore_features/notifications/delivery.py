@@ -290,7 +290,7 @@ class Delivery:
             task = asyncio.current_task()
             if task is None or task.cancelling():
                 raise
-            raise ConnectionError("the client of the target cancelled the message") from None
+            raise ConnectionError("the target's client cancelled the message") from None
 
     async def _probe(self) -> None:
         """Deliver the last accepted message again, to find out whether the target works.
@@ -321,7 +321,7 @@ class Delivery:
         self._failing.recovered(TARGET_FAILING, self._settings.name)
         if state.failing_since is not None:
             seconds = (now - state.failing_since) // 1000
-            log.warning("notification target %s works again after %d s", self._settings.name, seconds)
+            log.warning("notification target %s recovered after %d s", self._settings.name, seconds)
             state.failing_since = None
         time = asyncio.get_running_loop().time()
         if time - self._woken >= WAKE_INTERVAL:
@@ -338,7 +338,7 @@ class Delivery:
         if state.failing_since is None:
             state.failing_since = now
             log.warning(
-                "notification target %s does not work, will try again: %s", self._settings.name, state.answer
+                "notification target %s is failing, will retry: %s", self._settings.name, state.answer
             )
 
     def _show(self) -> None:

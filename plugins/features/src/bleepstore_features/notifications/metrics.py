@@ -19,13 +19,13 @@ async def families(services: Services) -> list[MetricFamily]:
     return [
         MetricFamily(
             name="bleepstore_target_waiting_events",
-            help="Events that wait for a notification target.",
+            help="Events waiting for a notification target.",
             labels=["target"],
             samples=[([name], status.waiting) for name, status in targets.items()],
         ),
         MetricFamily(
             name="bleepstore_target_lag_seconds",
-            help="Age of the oldest event that waits for a target.",
+            help="Age of the oldest event waiting for a target.",
             labels=["target"],
             samples=[([name], status.lag / 1000) for name, status in targets.items()],
         ),

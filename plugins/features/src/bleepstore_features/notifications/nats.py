@@ -43,7 +43,7 @@ LOOKUP_TIMEOUT = 2.0
 """Seconds in which JetStream must answer whether a stream has the subject."""
 NO_INBOX = (
     "the user may not subscribe to _INBOX.>, so a stream cannot acknowledge messages: allow that, or set "
-    "jetstream: false if no stream has the subject"
+    "jetstream: false if no stream stores the subject"
 )
 
 
@@ -83,7 +83,7 @@ class NatsTarget(NotificationTarget):
         body = notification.body
         limit = client.max_payload - HEADER_BYTES
         if len(body) > limit:
-            raise MessageRefused(f"the message has {len(body)} bytes, and the server accepts {limit}")
+            raise MessageRefused(f"the message is {len(body)} bytes, but the server accepts at most {limit}")
         # A stream drops messages with the id of an earlier one, even if their subjects differ.
         headers = {"Nats-Msg-Id": f"{subject}/{notification.id}"}
         async with self._answer(connection):

@@ -46,7 +46,7 @@ class NotificationsPlugin(Feature):
             actions=(
                 CommandSpec(
                     name="status",
-                    help="show what waits for each notification target, and its last answer",
+                    help="show each notification target's backlog and last response",
                     module="bleepstore_features.notifications.commands.status",
                 ),
                 CommandSpec(

@@ -22,10 +22,10 @@ def target_failing(name: str, reason: str) -> Problem:
         kind=TARGET_FAILING,
         subject=name,
         severity="warning",
-        text=f"The notification target {name} does not work: {one_line(reason)}. Its events wait, and are "
+        text=f"The notification target {name} is failing: {one_line(reason)}. Its events are queued, and are "
         "dropped after events.keep_days.",
-        remedy=f"Repair the target or its settings until `bleepstore events test {name}` succeeds. The "
-        "events are then delivered automatically.",
+        remedy=f"Fix the target or its settings until `bleepstore events test {name}` succeeds. The events "
+        "are then delivered automatically.",
     )
 
 
@@ -39,8 +39,8 @@ def messages_skipped(name: str) -> Problem:
         subject=name,
         severity="critical",
         text=f"The notification target {name} refused messages repeatedly, and they were skipped.",
-        remedy='The server\'s log names each object, in a line with "was skipped". Let the receiver process '
-        "them, then run `bleepstore status --acknowledge events-skipped`.",
+        remedy='Search the server log for "was skipped" to find the objects. Have the receiver process them, '
+        "then run `bleepstore status --acknowledge events-skipped`.",
         is_loss=True,
     )
 
@@ -82,7 +82,7 @@ class OrphanedRules:
                 if name is None and services.settings.server.lenient and aws_service(arn):
                     continue  # a test has invented it
                 if name is None:
-                    cases.append((bucket.owner, f"{bucket.name} names {arn}, which is not configured"))
+                    cases.append((bucket.owner, f"{bucket.name} refers to {arn}, which is not configured"))
                 elif not is_source(services, name, bucket):
                     cases.append((bucket.owner, f"{bucket.name} is not one of the sources of {name}"))
         self._arns = arns
@@ -98,7 +98,7 @@ def _without_target(account: str, cases: str) -> Problem:
         kind="notification-rule-without-target",
         subject=account,
         severity="warning",
-        text=f"Notification rules of buckets send no events: {cases}.",
+        text=f"Some bucket notification rules are not sending events: {cases}.",
         remedy="Correct notifications.targets and restart the server, or remove the rules with "
         "`aws s3api put-bucket-notification-configuration`.",
     )

@@ -173,7 +173,7 @@ class TargetRules:
             if event.bucket not in self._damaged:
                 self._damaged.add(event.bucket)
                 log.warning(
-                    "events of bucket %s are not sent to %s: %s", event.bucket, self._target.name, fault
+                    "events from bucket %s are not sent to %s: %s", event.bucket, self._target.name, fault
                 )
             return None
         if stored is None:
@@ -218,7 +218,10 @@ class TargetRules:
             rules = ()
             if bucket.id not in self._reported:
                 self._reported.add(bucket.id)
-                text = "notification target %s gets no events of bucket %s: it is not one of its sources"
+                text = (
+                    "notification target %s receives no events from bucket %s, which is not one of its "
+                    "sources"
+                )
                 log.warning(text, name, bucket.name)
         if len(self._rules) >= MAX_BUCKETS:
             self._rules.clear()

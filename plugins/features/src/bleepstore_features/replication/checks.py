@@ -56,7 +56,7 @@ log = logging.getLogger("bleepstore.replication")
 
 async def check(x: Exchange, requested: shapes.ReplicationConfiguration) -> shapes.ReplicationConfiguration:
     if not stores_replicas(x):
-        message = "Replication needs versioning, which the engines of this server do not support."
+        message = "Replication needs versioning, which this server's engines do not support."
         raise S3Error("NotImplemented", message)
     _check_rules(requested, x.services)
     if await x.services.metadata.bucket_document(x.loaded_bucket.id, VERSIONING) != b"Enabled":
@@ -145,13 +145,13 @@ async def _check_target(x: Exchange, name: str) -> None:
         async with aclosing(destination), asyncio.timeout(PROBE_TIMEOUT):
             await destination.probe()
             if OBJECT_LOCK in x.loaded_bucket.documents and not await destination.has_object_lock():
-                raise unusable("Destination bucket must have Object Lock enabled, as the source has.")
+                raise unusable("Destination bucket must have Object Lock enabled, like the source bucket.")
     except (ClientError, TimeoutError) as error:
         code = getattr(error, "code", "")
         if isinstance(error, ClientError) and code == UNUSABLE:
             raise _invalid(error.message) from error
         if code == "NoSuchBucket":
-            raise _invalid(f"Destination bucket must exist: target {name} has none.") from error
+            raise _invalid(f"Destination bucket must exist: target {name} has no such bucket.") from error
         log.warning("replication target %s cannot be checked now: %r", name, str(error) or "no answer")
 
 
@@ -215,7 +215,10 @@ def _check_without_filter(rule: shapes.ReplicationRule, criteria: shapes.SourceS
 
 def _check_filter(rule: shapes.ReplicationRule, conditions: shapes.ReplicationRuleFilter) -> None:
     if conditions.not_ is not None or (conditions.and_ is not None and conditions.and_.not_ is not None):
-        message = "Not is not implemented in the filter of a replication rule. Name the objects to copy."
+        message = (
+            "The Not element is not implemented in replication rule filters. Specify the objects to copy "
+            "instead."
+        )
         raise S3Error("NotImplemented", message)
     if rule.prefix is not None or sum(value is not None for value in vars(conditions).values()) > 1:
         raise S3Error("MalformedXML")  # several conditions must be inside <And>
@@ -247,7 +250,7 @@ def _check_destination(destination: shapes.Destination, services: Services | Non
     if translation is not None and translation.owner != "Destination":
         raise S3Error("MalformedXML")
     if encryption is not None and _is_enabled(encryption.use_source_multi_region_key):
-        message = "UseSourceMultiRegionKey is not implemented. Name the key in ReplicaKmsKeyID."
+        message = "UseSourceMultiRegionKey is not implemented. Specify the key in ReplicaKmsKeyID."
         raise S3Error("NotImplemented", message)
     key = None if encryption is None else encryption.replica_kms_key_id
     if kms and not key:

@@ -142,7 +142,7 @@ async def _probe(client: Client, bucket: str, headers: Mapping[str, str]) -> Map
 async def open_destination(services: Services, source: BucketRecord, name: str) -> Destination:
     """The destination with this name, if ``source`` may use it. It sends no request. Raises ClientError."""
     if services.is_trial:
-        raise unusable("This store is a trial (restore --trial), which replicates nothing.")
+        raise unusable("This store is a test restore (restore --trial), which replicates nothing.")
     own = identity(services.metadata.store_id, source.id)
     if (remote := remote_target(services, name)) is not None:
         target = replication_settings(services.settings).targets[name]
@@ -152,7 +152,7 @@ async def open_destination(services: Services, source: BucketRecord, name: str) 
     bucket, caller = await services.metadata.bucket(name), ServiceCaller(source.name, source.owner)
     if bucket is None or not await may_accept_replicas(services, caller, bucket):
         raise unusable(
-            f"Destination bucket must exist: {name} is neither in replication.targets of this server, nor a "
+            f"Destination bucket must exist: {name} is neither in this server's replication.targets nor a "
             "bucket that has the same owner or a policy that allows s3:ReplicateObject to s3.amazonaws.com.",
             "DstBucketNotFound",
         )

@@ -102,7 +102,7 @@ def message(error: Exception) -> str:
     """One line for operators, with the code and the text of the target."""
     text = str(error) or type(error).__name__
     if isinstance(error, DiskUnavailable):  # users of the bucket must not learn its path
-        text = "a disk of the server is missing or fails; see `bleepstore status`"
+        text = "one of the server's disks is missing or failing; see `bleepstore status`"
     if not isinstance(error, ClientError):
         text = f"The version cannot be read: {text}"
     return " ".join("".join(c if c.isprintable() else " " for c in text[:MAX_MESSAGE]).split())

@@ -29,13 +29,16 @@ MAX_KEEP = 300.0
 MAX_WAIT = 2.0
 """Seconds for which a request waits for a new count before it gets the previous one."""
 GAUGES: dict[str, tuple[str, Callable[[RuleStatus], float | None]]] = {
-    "pending_versions": ("Versions that wait to be replicated.", lambda status: status.pending),
-    "failed_versions": ("Versions that failed, or wait for a refusing target.", lambda status: status.failed),
+    "pending_versions": ("Versions waiting to be replicated.", lambda status: status.pending),
+    "failed_versions": (
+        "Versions that failed, or are waiting for a target that refuses requests.",
+        lambda status: status.failed,
+    ),
     "lag_seconds": ("Age of the oldest pending or failed version.", lambda status: status.lag / 1000),
     "target_up": ("0 if the target is down or refuses requests.", lambda status: status.state == WORKING),
     "walking": ("1 while existing versions are being queued.", lambda status: status.is_walking),
     "last_error_timestamp_seconds": (
-        "Time of the last error of the target or of a failed version.",
+        "Time of the last error from the target or from a failed version.",
         lambda status: None if status.error is None else status.error.at / 1000,
     ),
 }

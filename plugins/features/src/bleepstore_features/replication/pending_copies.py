@@ -22,7 +22,7 @@ async def wait_for_copies(services: Services, bucket: BucketRecord) -> None:
     deadline = monotonic() + TIMEOUT
     while reads is not None and await _is_copying(reads, bucket.id):
         if monotonic() > deadline:
-            log.warning("bucket %s is aged while its versions still wait for replication", bucket.name)
+            log.warning("aging bucket %s while its versions are still waiting for replication", bucket.name)
             return
         await asyncio.sleep(POLL_INTERVAL)
 

@@ -61,7 +61,7 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
                 ),
                 CommandSpec(
                     name="remove",
-                    help="remove a rule; the copies stay",
+                    help="remove a rule; existing copies are kept",
                     module="bleepstore_features.replication.commands.remove",
                 ),
             ),
@@ -70,7 +70,7 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
                 "bleepstore replication add photos archive  # to a bucket, or to a configured target",
                 "bleepstore replication status photos",
                 "bleepstore replication check photos",
-                "bleepstore replication remove photos archive --yes  # the copies stay",
+                "bleepstore replication remove photos archive --yes  # existing copies are kept",
             ),
         ),
     )

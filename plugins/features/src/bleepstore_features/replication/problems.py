@@ -55,9 +55,9 @@ def record_unsupported(services: Services, owner: str) -> None:
             kind="replication-skipped",
             subject=account,
             severity="warning",
-            text=f"Objects of the account {account} are not replicated, because they have SSE-C.",
-            remedy="`bleepstore replication check BUCKET` lists them. Store them with other encryption if "
-            "they need a copy. Then run `bleepstore status --acknowledge replication-skipped`.",
+            text=f"Objects in account {account} are not replicated, because they use SSE-C.",
+            remedy="`bleepstore replication check BUCKET` lists them. Store them with a different encryption "
+            "type if they need a copy. Then run `bleepstore status --acknowledge replication-skipped`.",
             is_loss=True,
         )
     )
@@ -70,11 +70,11 @@ def record_incomplete(services: Services, target: str) -> None:
             kind="replica-incomplete",
             subject=target,
             severity="warning",
-            text=f"The replication target {target} lacks copies. They are not sent again, because the server "
-            "cannot read them or the lifecycle rules there, which may have deleted them on purpose.",
-            remedy=f"`bleepstore replication check BUCKET --target {target} --repair` sends them. Allow the "
-            "keys of the target s3:GetLifecycleConfiguration. Then run "
-            "`bleepstore status --acknowledge replica-incomplete`.",
+            text=f"The replication target {target} is missing copies. They are not resent because the server "
+            "cannot read the copies or the target's lifecycle rules, which may have deleted them on purpose.",
+            remedy=f"`bleepstore replication check BUCKET --target {target} --repair` sends them. Grant the "
+            "target's credentials s3:GetLifecycleConfiguration. Then run `bleepstore status --acknowledge "
+            "replica-incomplete`.",
             is_loss=True,
         )
     )
@@ -119,9 +119,9 @@ def _failing(subject: str, cases: str) -> Problem:
         kind=TARGET_FAILING,
         subject=subject,
         severity="warning",
-        text=f"New versions get no copy, because replication from {cases}.",
-        remedy="Repair the target or its settings. The server then continues automatically, at the latest "
-        "after replication.retry_interval. `bleepstore replication status` shows all rules.",
+        text=f"New versions are not being copied because replication from {cases}.",
+        remedy="Fix the target or its settings. The server then resumes automatically within "
+        "replication.retry_interval. `bleepstore replication status` shows all rules.",
     )
 
 
@@ -130,7 +130,7 @@ def _without_target(account: str, cases: str) -> Problem:
         kind="replication-rule-without-target",
         subject=account,
         severity="warning",
-        text=f"Replication rules name a target that is neither configured nor a bucket: {cases}.",
+        text=f"Replication rules refer to a target that is neither configured nor a bucket: {cases}.",
         remedy="Add the target to replication.targets and restart the server, create the bucket with "
         "versioning, or remove the rules with `aws s3api delete-bucket-replication`.",
     )
@@ -141,7 +141,8 @@ def _filling(account: str, cases: str) -> Problem:
         kind="replica-filling",
         subject=account,
         severity="warning",
-        text=f"Replication targets have lost copies, as after a restore, and are being filled: {cases}.",
+        text="Replication targets have lost copies, for example after a restore, and are being refilled: "
+        f"{cases}.",
         remedy="Wait. `bleepstore replication status` shows how many versions are pending.",
     )
 
@@ -152,7 +153,7 @@ def _failed(account: str, cases: str) -> Problem:
         kind="replication-failed",
         subject=account,
         severity="warning",
-        text=f"Versions have no copy, because their replication has failed: {cases}.",
-        remedy=f"Correct the cause, then run `bleepstore replication check {bucket} --repair`, which lists "
-        "the versions and sends them again. If a target can never store them, exclude them from the rule.",
+        text=f"Some versions failed to replicate and have no copy: {cases}.",
+        remedy=f"Fix the cause, then run `bleepstore replication check {bucket} --repair`, which lists the "
+        "versions and sends them again. If a target can never store them, exclude them from the rule.",
     )

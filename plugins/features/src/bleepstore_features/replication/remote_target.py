@@ -66,7 +66,7 @@ class TargetKeys:
             async with asyncio.timeout(CHAIN_TIMEOUT):
                 return await asyncio.shield(self._lookup)
         except TimeoutError:
-            raise self._missing("it takes too long") from None
+            raise self._missing("the lookup timed out") from None
 
     def _looked_up(self, lookup: asyncio.Future[Keys]) -> None:
         has_keys = not lookup.cancelled() and lookup.exception() is None
@@ -98,7 +98,9 @@ class TargetKeys:
         return Keys(frozen.access_key, Secret(frozen.secret_key), Secret(frozen.token or "") or None)
 
     def _missing(self, reason: str) -> ClientError:
-        message = f"AWS's credential chain has no keys for replication.targets.{self._name}: {reason}"
+        message = (
+            f"AWS's credential chain found no credentials for replication.targets.{self._name}: {reason}"
+        )
         return ClientError(503, NO_CREDENTIALS, message)
 
 

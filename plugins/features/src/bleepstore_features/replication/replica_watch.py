@@ -95,11 +95,9 @@ class ReplicaWatch:
                 else:
                     await self._remote_round([target for target in targets if target.target == name])
             except BUSY as error:
-                log.debug("replication targets are probed again later: %r", error)
+                log.debug("will probe the replication targets again later: %r", error)
             except Exception as error:
-                log.exception(
-                    "the probe of replication targets failed and starts again in %g s", self._interval
-                )
+                log.exception("probing the replication targets failed; retrying in %g s", self._interval)
                 ran = monotonic() - begun
                 report_crash(self._services, "replication", error, ran=ran, delay=self._interval, per="store")
 
@@ -189,7 +187,7 @@ class ReplicaWatch:
             log.debug("copies at the replication target %s cannot be probed: %s", target.target, error)
             lost = None
         if lost is not None:
-            text = "replication target %s has lost copies of %s, such as %r, and is filled again"
+            text = "replication target %s has lost copies of %s, such as %r, and is being refilled"
             log.warning(text, target.target, bucket.name, lost.key)
             await write_refill(services, target, Refill(services.clock(), needs_comparison=True))
             witnesses.clear()

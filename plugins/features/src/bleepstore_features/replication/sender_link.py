@@ -78,7 +78,7 @@ class TargetLink:
         This must precede the walk that fills the bucket.
         """
         if self.identity:
-            log.warning("%s has a new bucket, and gets all versions again", self.name)
+            log.warning("%s has a new bucket; sending all versions again", self.name)
             refill = Refill(self._services.clock(), needs_comparison=False)
             await write_refill(self._services, self._target, refill)
             witnesses_of(self._services, self._target).clear()
@@ -134,7 +134,7 @@ class TargetLink:
         self._record_at = monotonic() + RECORD_INTERVAL
         if state == WORKING:
             if self._is_logged:
-                log.info("%s works again", self.name)
+                log.info("%s has recovered", self.name)
             self._is_logged = False
         elif state != previous:
             self._log_failure(state, text, is_shared=is_shared)

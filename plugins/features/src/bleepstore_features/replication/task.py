@@ -77,7 +77,7 @@ async def run_senders(services: Services) -> None:
             for remote in remotes:
                 await remote.close_unused()
             working = total - sum(state.state != WORKING for state in states)
-            services.report("replication", f"{working} of {total} targets work" if total else "no rules")
+            services.report("replication", f"{working} of {total} targets working" if total else "no rules")
             await asyncio.sleep(POLL_INTERVAL if total else IDLE_INTERVAL)
     finally:
         await cancel_all([*(task for _, task in running.values()), *watching])
@@ -116,6 +116,6 @@ async def _run(services: Services, sender: Sender, target: TargetState, owner: s
         report_crash(
             services, "replication", error, ran=monotonic() - begun, delay=RESTART_DELAY, per="store"
         )
-        text = "replication of bucket %s to %s failed and starts again in %g s"
+        text = "replication of bucket %s to %s failed; retrying in %g s"
         log.exception(text, target.bucket_name, target.target, RESTART_DELAY)
         await asyncio.sleep(RESTART_DELAY)

@@ -51,9 +51,7 @@ from bleepstore_features.replication.witnesses import witnesses_of
 
 ONLY_HEX_IDS = "a version id of 32 hex digits and a time"
 """Part of the error message with which releases before 0.4 refuse a UUID."""
-NEEDS_UPGRADE = (
-    "The release of the target cannot store the id of an imported version: upgrade the target to 0.4."
-)
+NEEDS_UPGRADE = "The target's release cannot store the id of an imported version: upgrade the target to 0.4."
 NEEDS_CUSTOMER_KEY = (
     "The object is encrypted with SSE-C, so the server cannot read it without the client's key."
 )

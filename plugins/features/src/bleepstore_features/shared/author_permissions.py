@@ -84,8 +84,8 @@ class Author:
         has_acl = acl is not None
         key = stored_key(services.dialect, key)
         if services.objects.is_read_only:
-            reason = "this store is a trial" if services.is_trial else "the folder is served read-only"
-            raise self._error(f"The server may not write into {destination.name}", reason)
+            reason = "this store is a test restore" if services.is_trial else "the folder is served read-only"
+            raise self._error(f"The server may not write to {destination.name}", reason)
         facts = await report_facts(services, destination, acl, encryption)
         decision, rule = await decide_report(
             services, caller, destination, key, facts, has_acl=has_acl, is_prefix=is_prefix
@@ -96,7 +96,7 @@ class Author:
             access.facts = facts
             await self._require(access, needs_allow=destination.owner == caller.owner)
         if decision is not Decision.ALLOW:
-            raise self._error(f"The server may not write into {destination.name}", rule)
+            raise self._error(f"The server may not write to {destination.name}", rule)
 
     def _access(self, bucket: BucketRecord, action: str) -> Access:
         permission = Permission(action=action, right=_BY_ACL.get(action, AclRight.OWNER), on=Scope.BUCKET)
@@ -110,7 +110,7 @@ class Author:
             rule = refusal(access)
             keep_evidence(self._request, RefusedAccess.of(access, rule))
             raise self._error(
-                f"This configuration needs your right {access.permission.action} for {resource}", rule
+                f"This configuration requires you to have {access.permission.action} for {resource}", rule
             )
 
     def _error(self, what: str, rule: str) -> S3Error:

@@ -108,9 +108,9 @@ class DailySchedule(ABC, Generic[C]):
             kind=self.problem_kind,
             subject=account,
             severity="warning",
-            text=f"{self.title} are not written: {cases}.",
-            remedy="Correct the cause, or delete the configuration. The server tries again after a change of "
-            f"the configuration, the destination bucket or its policy, and {self.retry_text}.",
+            text=f"{self.title} are not being written: {cases}.",
+            remedy=f"Fix the cause, or delete the configuration. The server retries {self.retry_text}, and "
+            "whenever the configuration, the destination bucket or its policy changes.",
         )
 
     def trigger(self) -> object:
@@ -183,7 +183,7 @@ class DailySchedule(ABC, Generic[C]):
                 written += 1
                 continue
             if previous is None or previous.failure.reason != failure.reason:
-                text = "cannot write %s %s of %s, will try again: %s"
+                text = "cannot write %s %s of %s, will retry: %s"
                 log.warning(text, self.noun, id, bucket.name, failure.reason)
             now = self.services.clock()
             name = destinations[id]

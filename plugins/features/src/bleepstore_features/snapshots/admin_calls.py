@@ -42,7 +42,7 @@ async def add_snapshot(call: Call) -> Json:
     if name is not None and not (isinstance(name, str) and copies.is_snapshot_name(name)):
         raise AdminError("InvalidArgument", copies.NAME_RULE)
     snapshot = await copies.add_snapshot(call.exchange, bucket, name or "", SECONDS)
-    log.info("%s has taken the snapshot %s of %s", call.caller, snapshot.origin.name, bucket.name)
+    log.info("%s took snapshot %s of %s", call.caller, snapshot.origin.name, bucket.name)
     return await _snapshot(call, snapshot)
 
 
@@ -57,7 +57,7 @@ async def remove_snapshot(call: Call) -> Json:
     bucket = await _bucket(call)
     snapshot = await copies.find_snapshot(call.services, bucket, call.path["snapshot"])
     await copies.drop(call.exchange, snapshot.bucket, SECONDS)
-    log.info("%s has removed the snapshot %s of %s", call.caller, snapshot.origin.name, bucket.name)
+    log.info("%s removed snapshot %s of %s", call.caller, snapshot.origin.name, bucket.name)
     return {}
 
 
@@ -80,7 +80,7 @@ async def add_fork(call: Call) -> Json:
     if snapshot is not None:
         source = (await copies.ready_snapshot(call.services, bucket, snapshot)).bucket
     fork = await copies.add_fork(x, source, name, documents, SECONDS)
-    log.info("%s has forked %s to %s", call.caller, source.name, name)
+    log.info("%s forked %s to %s", call.caller, source.name, name)
     return {**await _fork(call, fork), "warnings": warnings}
 
 
@@ -132,15 +132,15 @@ async def _warnings(call: Call, source: BucketRecord, fork: str) -> list[str]:
     lost, identity, warnings = await lost_denies(call.services, source, fork), call.identity, []
     if lost.of_bucket:
         warnings.append(
-            f"The policy of {source.name} has a deny ({_named(lost.of_bucket)}), and {fork} has no policy. "
-            f"If the deny must protect the copied objects, put a policy on {fork}."
+            f"The policy of {source.name} has a Deny statement ({_named(lost.of_bucket)}), but {fork} has no "
+            f"policy. To protect the copied objects in the same way, put a policy on {fork}."
         )
     if lost.callers:
         is_first = identity.account is not None and identity.account.is_administrator
         knows_names = is_first and identity.user is None and not identity.limits
         warnings.append(
-            f"The policies of {_named(lost.callers) if knows_names else 'some users'} have a deny for "
-            f"{source.name} that does not cover {fork}. If it must, add {fork} to the deny."
+            f"The policies of {_named(lost.callers) if knows_names else 'some users'} have a Deny statement "
+            f"for {source.name} that does not cover {fork}. If it should, add {fork} to the statement."
         )
     return warnings
 

@@ -15,8 +15,8 @@ from bleepstore.s3.error_replies import s3_error
 from bleepstore.upkeep.bucket_copying import begin_copy, copy_rows, drop_rows
 
 NAME_RULE = (
-    "The name of a snapshot has 1 to 63 letters, digits, dots, dashes and underscores, and begins with a "
-    "letter or a digit. It must not consist of 19 digits, which is the form of a version."
+    "A snapshot name must consist of 1 to 63 letters, digits, dots, dashes and underscores, and begin with a "
+    "letter or digit. It cannot be a 19-digit number, because that format is reserved for versions."
 )
 _NAME_OR_VERSION = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _VERSION = re.compile(r"[0-9]{19}")
@@ -45,11 +45,13 @@ def copy_reads(services: Services) -> CopyReads:
     Raises S3Error NotImplemented if the store cannot have snapshots and forks.
     """
     if services.objects.is_watched:
-        raise S3Error("NotImplemented", "A served folder has no snapshots and no forks.")
+        raise S3Error("NotImplemented", "A served folder does not support snapshots or forks.")
     if not services.objects.keeps_versions:
-        raise S3Error("NotImplemented", "This server is a gateway. Gateways have no snapshots and no forks.")
+        raise S3Error(
+            "NotImplemented", "This server is a gateway. Gateways do not support snapshots or forks."
+        )
     if (reads := services.metadata.copy_reads) is None:
-        raise S3Error("NotImplemented", "The metadata engine of this server has no snapshots and no forks.")
+        raise S3Error("NotImplemented", "This server's metadata engine does not support snapshots or forks.")
     return reads
 
 
@@ -114,7 +116,7 @@ async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
             raise
         raise s3_error(refused, x) from refused
     except MetadataBusy as busy:  # its text says if a node of the cluster has an older release
-        raise S3Error("ServiceUnavailable", f"The copy was not begun: {busy}.") from busy
+        raise S3Error("ServiceUnavailable", f"The copy was not started: {busy}.") from busy
 
 
 async def _continue(services: Services, target: int, seconds: float) -> BucketCopy:
@@ -126,10 +128,10 @@ async def _continue(services: Services, target: int, seconds: float) -> BucketCo
         with suppress(MetadataBusy, Refused):  # the state below shows whether it was dropped
             await copy_rows(services, target, seconds)
     except MetadataDamaged as fault:
-        raise S3Error("InternalError", f"The copy has failed: {fault}.") from fault
+        raise S3Error("InternalError", f"The copy failed: {fault}.") from fault
     copy = await copy_reads(services).copy(target)
     if copy is None or copy.state == "dropped":
-        raise S3Error("OperationAborted", "The copy was removed or given up: see `bleepstore status`.")
+        raise S3Error("OperationAborted", "The copy was removed or abandoned: see `bleepstore status`.")
     return copy
 
 
@@ -148,5 +150,5 @@ async def drop(x: Exchange, copy: BucketRecord, seconds: float) -> None:
             await drop_rows(services, copy.id, seconds)
     except MetadataDamaged as fault:
         raise S3Error(
-            "InternalError", f"{copy.name} is removed, but its space cannot be freed: {fault}."
+            "InternalError", f"{copy.name} was removed, but its space cannot be freed: {fault}."
         ) from fault

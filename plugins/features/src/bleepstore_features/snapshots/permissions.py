@@ -90,7 +90,7 @@ async def _require(access: Access, work: str, *, needs_allow: bool = True) -> No
     assert access.bucket is not None
     resource = access.bucket.name + ("" if access.key is None else "/*")
     rule = refusal(access)
-    message = f"{work} needs your right {access.permission.action} for {resource}: {rule}."
+    message = f"{work} requires you to have {access.permission.action} for {resource}: {rule}."
     error = S3Error("AccessDenied", message)
     error.add_note(rule)
     raise error

@@ -16,7 +16,7 @@ class SnapshotsPlugin(Feature):
     commands = (
         CommandSpec(
             name="snapshot",
-            help="keep the objects of a bucket as they are now",
+            help="manage point-in-time snapshots of a bucket",
             actions=(
                 CommandSpec(
                     name="add",
@@ -25,12 +25,12 @@ class SnapshotsPlugin(Feature):
                 ),
                 CommandSpec(
                     name="list",
-                    help="list the snapshots of a bucket",
+                    help="list a bucket's snapshots",
                     module="bleepstore_features.snapshots.commands.listing",
                 ),
                 CommandSpec(
                     name="remove",
-                    help="delete a snapshot; the bucket and its forks stay as they are",
+                    help="delete a snapshot; the bucket and its forks are not affected",
                     module="bleepstore_features.snapshots.commands.remove",
                 ),
             ),

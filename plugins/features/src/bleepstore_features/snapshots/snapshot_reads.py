@@ -108,7 +108,7 @@ async def _get(snapshot: BucketCopy, x: Exchange) -> Reply:
         except CHANGED:
             await x.services.objects.renew(snapshot.bucket, x.loaded_object)
             await _load_object(x, snapshot)
-    raise Unavailable(f"{x.key} is rewritten faster than it can be read")
+    raise Unavailable(f"{x.key} is being rewritten faster than it can be read")
 
 
 async def _list(snapshot: BucketCopy, x: Exchange) -> Reply:

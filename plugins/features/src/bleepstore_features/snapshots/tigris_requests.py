@@ -71,7 +71,7 @@ async def authorize_request(x: Exchange, names: Set[str]) -> Handler | None:
         return None
     # Unlike x-amz-*, these headers need no signature, so the holder of a presigned URL could add them.
     if unsigned := names - x.authentication.signed_headers:
-        message = "The headers for snapshots and forks must be signed with Signature Version 4."
+        message = "Snapshot and fork headers must be signed with Signature Version 4."
         raise S3Error("AccessDenied", message, HeadersNotSigned=", ".join(sorted(unsigned)))
     if prepare not in (snapshot_reads.read_object, snapshot_reads.list_objects):
         await x.services.metadata.current()
@@ -190,17 +190,17 @@ def _check_settings(x: Exchange, configuration: CreateBucketConfiguration, regio
     reject_unsupported_headers(x.headers, x.services.settings)
     check_namespace(x, x.identity.account, region)
     if configuration.location_constraint not in (None, region):
-        message = f"A fork is in the region of its source, which is {region}."
+        message = f"A fork must be in the same region as its source, which is {region}."
         raise S3Error("IllegalLocationConstraintException", message)
     requested = {
         "an ACL": has_acl_headers(x) and not asks_for_private(x),
         "object lock": x.headers.get("x-amz-bucket-object-lock-enabled", "false").lower() != "false",
-        "an object ownership": x.headers.get("x-amz-object-ownership"),
+        "an object ownership setting": x.headers.get("x-amz-object-ownership"),
         "tags": configuration.tags,
-        "the type of a directory bucket": configuration.location or configuration.bucket,
+        "the directory bucket type": configuration.location or configuration.bucket,
     }
     if setting := next((name for name, value in requested.items() if value), None):
-        raise S3Error("NotImplemented", f"A fork cannot get {setting} when it is created.")
+        raise S3Error("NotImplemented", f"A fork cannot be created with {setting}.")
 
 
 async def _force_delete(x: Exchange) -> Handler:

@@ -97,7 +97,7 @@ async def undo(call: Call) -> Json:
         await unfinished.finish()
     done = work.done
     log.info(
-        "%s has undone changes in %s since %s: %d objects restored, %d deleted",
+        "%s undid changes in %s since %s: %d objects restored, %d deleted",
         call.caller,
         bucket.name,
         precise(time),
@@ -152,7 +152,7 @@ def _time(call: Call, bucket: BucketRecord, text: object, name: str) -> int:
     except (ValueError, OverflowError):
         time = None
     if time is None:
-        message = f"{name} must be a time with its offset from UTC, such as 2026-01-31T10:05:00Z."
+        message = f"{name} must be a time with a UTC offset, such as 2026-01-31T10:05:00Z."
         raise AdminError("InvalidArgument", message)
     if time > call.services.clock():
         raise AdminError(

@@ -25,7 +25,7 @@ from bleepstore.user_input.time_arguments import PAST_TIMES, read_time
 
 TIMEOUT = 24 * 3600.0
 """Seconds that the command waits for the server."""
-UNDATED = "an earlier release has rekeyed or imported them"
+UNDATED = "an earlier release rekeyed or imported them"
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -33,11 +33,13 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[@NAME][/PREFIX]", help=text)
     goal = parser.add_mutually_exclusive_group()
     goal.add_argument("--to", metavar="TIME", help=f"the time to go back to: {PAST_TIMES}")
-    text = "like --to, but a time without a fraction includes its whole second, as in lists"
+    text = "like --to, but a time without fractional seconds includes that whole second, as in listings"
     goal.add_argument("--at", metavar="TIME", help=text)
     goal.add_argument("--snapshot", metavar="NAME", help="the snapshot to go back to; needs no versioning")
-    parser.add_argument("--prefix", default="", help="only objects whose keys begin with this")
-    parser.add_argument("--dry-run", action="store_true", help="show what would change, and change nothing")
+    parser.add_argument("--prefix", default="", help="only objects whose keys begin with this prefix")
+    parser.add_argument(
+        "--dry-run", action="store_true", help="show what would change without changing anything"
+    )
     add_options(parser)
 
 
@@ -72,7 +74,7 @@ def run(options: Namespace) -> int:
                         if reply["before"]
                         else f"the snapshot {between}"
                     )
-                    print_shown(f"this continues an unfinished undo; the state between the runs is {state}")
+                    print_shown(f"resuming an unfinished undo; the state between the runs is {state}")
                 if reply.get("kept_as"):
                     print_shown(f"to undo this, use --snapshot {reply['kept_as']}")
                 elif reply["restored"] or reply["deleted"] or (reply["before"] or "") < (planned_at or ""):
@@ -99,7 +101,7 @@ def _bucket_and_snapshot(source: str, options: Namespace) -> tuple[str, str | No
     if not has_snapshot:
         if not given:
             raise CommandFailed(
-                "name the state to go back to: --at TIME, --to TIME, --snapshot NAME or BUCKET@NAME"
+                "specify the state to go back to: --at TIME, --to TIME, --snapshot NAME or BUCKET@NAME"
             )
         return bucket, options.snapshot
     if not bucket or not snapshot:
@@ -127,7 +129,7 @@ def _show(reply: Json, *, done: bool) -> Iterator[Shown]:
         "restored": f"restored ({size}, which need no disk space)" if done else f"to restore ({size})",
         "restored_undated": f"of these may not have existed: {UNDATED}",
         "deleted": "deleted, because they did not exist" if done else "to delete, because they did not exist",
-        "lost": "unchanged, because their version of that time was not kept",
+        "lost": "unchanged, because their version from that time was not kept",
         "undated": f"unchanged, because it is not known whether they existed: {UNDATED}",
         "denied": "unchanged, because you may not change them",
         "newer": "unchanged, because they were written after the undo began",
@@ -136,4 +138,4 @@ def _show(reply: Json, *, done: bool) -> Iterator[Shown]:
     rows = [(f"{reply[name]:,}", text) for name, text in lines.items() if reply.get(name, 0) > 0]
     if reply["missing_bytes"] > 0:
         rows.append((format_bytes(reply["missing_bytes"]), "more than the quota allows"))
-    yield facts(rows) if rows else "no object is different"
+    yield facts(rows) if rows else "no objects differ"

@@ -11,7 +11,7 @@ class UndoPlugin(Feature):
     commands = (
         CommandSpec(
             name="undo",
-            help="make the objects of a bucket what they were at an earlier time, or in a snapshot",
+            help="roll a bucket's objects back to an earlier time or a snapshot",
             module="bleepstore_features.undo.commands",
             group="Objects",
             examples=(

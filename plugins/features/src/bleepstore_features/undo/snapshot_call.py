@@ -71,7 +71,7 @@ async def restore_snapshot(call: Call) -> Json:
     else:
         await unfinished.finish()
     log.info(
-        "%s has restored the snapshot %s of %s: %d objects restored, %d deleted",
+        "%s restored snapshot %s of %s: %d objects restored, %d deleted",
         call.caller,
         snapshot.origin.name,
         bucket.name,
@@ -86,7 +86,7 @@ async def _ready_snapshot(call: Call, bucket: BucketRecord) -> BucketCopy:
     metadata = call.services.metadata
     name = call.path["snapshot"]
     if metadata.copy_reads is None or not call.services.objects.keeps_versions:
-        raise AdminError("NotImplemented", "Gateways and served folders have no snapshots.")
+        raise AdminError("NotImplemented", "Gateways and served folders do not support snapshots.")
     await metadata.current()
     snapshot = await metadata.copy_reads.snapshot(bucket, name)
     if snapshot is None:
@@ -114,7 +114,7 @@ async def _keep_objects(
     """Keep the present objects in ``earlier`` or a new snapshot, and return its name. Raises AdminError."""
     cause = f"Versioning is not enabled for {bucket.name}, so undo takes a snapshot first."
     if "snapshots" in call.services.disabled_features:
-        remedy = "The feature snapshots is disabled or not installed. Enable it, or enable versioning."
+        remedy = "The snapshots feature is disabled or not installed. Enable it, or enable versioning."
         raise AdminError("NotImplemented", f"{cause} {remedy}")
     await authorize_snapshots(call.exchange, bucket, CREATE_SNAPSHOT, cause)
     try:
@@ -133,5 +133,5 @@ async def _keep_objects(
     if shortfall.missing_objects > 0 or shortfall.missing_bytes > 0:
         await work.remove_snapshot()
         check_quota(shortfall, f"{cause} With it, the")
-    log.info("%s has taken the snapshot %s of %s before an undo", call.caller, name, bucket.name)
+    log.info("%s took snapshot %s of %s before an undo", call.caller, name, bucket.name)
     return name

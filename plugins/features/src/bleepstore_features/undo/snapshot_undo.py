@@ -129,8 +129,8 @@ class SnapshotUndo(Undo):
         async for difference in self._differences_from(self._snapshot):
             if difference.has_older_null and not self._has_versions:
                 raise NeedsVersioning(
-                    f"Versioning is suspended, so a change of {difference.change.key!r} would "
-                    "delete its older version null permanently. Enable versioning for the bucket."
+                    f"Versioning is suspended, so changing {difference.change.key!r} would permanently "
+                    "delete its older null version. Enable versioning for the bucket."
                 )
             yield difference
 

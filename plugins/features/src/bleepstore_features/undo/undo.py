@@ -174,7 +174,7 @@ class Undo:
         except MetadataBusy as error:
             raise Stopped("The metadata store is busy.") from error
         except MetadataDamaged as error:
-            raise Stopped(f"A key is damaged: {error}.") from error
+            raise Stopped(f"An object's metadata is damaged: {error}.") from error
         except MetadataUnavailable as error:
             message = "The metadata store is unavailable. More objects may have changed than were counted."
             raise Stopped(message) from error
@@ -294,5 +294,7 @@ class Undo:
                 backlog = sink.events
                 deadline = clock() + SINK_TIMEOUT
             elif clock() > deadline:
-                raise Stopped(f"{sink.events:,} events wait for {sink.sink}, which does not accept them.")
+                raise Stopped(
+                    f"{sink.events:,} events are waiting for {sink.sink}, which is not accepting them."
+                )
             await asyncio.sleep(SINK_POLL_INTERVAL)

@@ -14,11 +14,11 @@ from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore_iam.commands import add_user, list_users, remove_user, user_key, user_session
 
 _ACTIONS = (
-    ("add", "create a user and print its keys", add_user),
-    ("list", "show users with their rights and keys", list_users),
-    ("remove", "delete a user and its keys", remove_user),
-    ("key", "create and print new keys for a user", user_key),
-    ("session", "print temporary keys with the rights of the caller, or fewer", user_session),
+    ("add", "create a user and print its credentials", add_user),
+    ("list", "list users with their permissions and access keys", list_users),
+    ("remove", "delete a user and its access keys", remove_user),
+    ("key", "create and print a new access key for a user", user_key),
+    ("session", "print temporary credentials with all or some of the caller's permissions", user_session),
 )
 
 

@@ -39,5 +39,6 @@ def run(server: BlockingClient, options: Namespace) -> None:
     note_places(server, options, ["add", name], ["remove", name])
     if not grants:
         print_error(
-            f"the user {name} has no rights yet: attach a policy, or remove the user and add it with --rights"
+            f"the user {name} has no permissions yet: attach a policy, or remove the user and add it with "
+            "--rights"
         )

@@ -24,14 +24,19 @@ def add_key_options(parser: ArgumentParser) -> None:
     parser.add_argument("--access-key", metavar="KEY", help=help_)
     sources = parser.add_mutually_exclusive_group()
     sources.add_argument("--secret-file", metavar="FILE", help="read the secret key from this file")
-    sources.add_argument("--secret-env", metavar="VARIABLE", help="read the secret key from this variable")
+    sources.add_argument(
+        "--secret-env", metavar="VARIABLE", help="read the secret key from this environment variable"
+    )
     sources.add_argument("--generate-secret", action="store_true", help="generate the secret key")
     # Without this option, the error about an unknown argument would repeat the secret.
     parser.add_argument("--secret-key", "--secret", type=Secret, help=SUPPRESS)
     parser.add_argument(
         "secret_argument", nargs="?", type=Secret, help=SUPPRESS
     )  # as for `mc admin user add`
-    help_ = "end the key after a duration (90d), or at a time (2030-01-31T12:00, local unless it has a zone)"
+    help_ = (
+        "expire the key after a duration (90d), or at a time (2030-01-31T12:00, local unless it includes a "
+        "time zone)"
+    )
     parser.add_argument("--expires", type=_expiry, metavar="WHEN", help=help_)
     parser.add_argument("--json", action="store_true", help="print JSON")
 
@@ -65,7 +70,7 @@ def _chosen_secret(options: Namespace) -> str | None:
         )
     if options.secret_env is not None:
         # Errors do not name the variable: with a `$` too many, the name is the secret.
-        source = "the variable of --secret-env"
+        source = "the variable named by --secret-env"
         content = os.environ.get(options.secret_env)
         if content is None:
             raise CommandFailed(f"{source} is not set: export it, and give its name without $")
@@ -80,13 +85,13 @@ def _chosen_secret(options: Namespace) -> str | None:
     line = content.removeprefix("\ufeff").strip("\r\n")
     secret = line.strip()
     if not secret:
-        raise CommandFailed(f"{source} is empty: give the secret key, or use --generate-secret")
+        raise CommandFailed(f"{source} is empty: provide the secret key, or use --generate-secret")
     try:
         check_secret_key(Secret(secret))
     except ValueError as error:
         raise CommandFailed(f"{source}: the {error}") from None
     if secret != line:
-        print_error(f"{source}: white space around the secret key was removed")
+        print_error(f"{source}: whitespace around the secret key was removed")
     for _, mistake in key_mistakes(secret):
         print_error(f"{source}: {mistake}")
     return secret
@@ -98,7 +103,7 @@ def _typed_secret() -> str:
     except EOFError:
         return ""
     except UnicodeDecodeError:
-        raise CommandFailed("the secret key is not in the encoding of the terminal") from None
+        raise CommandFailed("the secret key is not valid in the terminal's encoding") from None
 
 
 def create_key(server: BlockingClient, user: str, requested: dict[str, str]) -> Keys:
@@ -111,7 +116,8 @@ def create_key(server: BlockingClient, user: str, requested: dict[str, str]) -> 
     except Refusal as refusal:
         if refusal.code == "InvalidAction":
             raise CommandFailed(
-                f"{server.endpoint} has no chosen keys and no keys with an expiry or a policy: upgrade it"
+                f"{server.endpoint} does not support custom access keys, or keys with an expiry or a policy: "
+                "upgrade it"
             ) from refusal
         if requested or refusal.code != "LimitExceeded":
             raise

@@ -36,7 +36,9 @@ def note_places(
                 server.request("GET", f"/{bucket}", {"location": ""})
             except Refusal as refusal:
                 if refusal.code == "NoSuchBucket":
-                    print_error(f"the bucket {bucket} does not exist: the rights apply when it is created")
+                    print_error(
+                        f"the bucket {bucket} does not exist: the permissions will apply once it is created"
+                    )
     for place in places:
         if "*" in place:
             print_error(f"{place}: * is part of the folder's name; a folder always includes all keys in it")
@@ -44,7 +46,8 @@ def note_places(
     meant = {place: similar for place in folders if (similar := _note_folder(server, place))}
     if meant:
         print_error(
-            f"to use that name instead, with new keys, run: {_remedy(options, meant, command, removal)}"
+            "to use that name instead, with new credentials, run: "
+            f"{_remedy(options, meant, command, removal)}"
         )
 
 
@@ -54,7 +57,7 @@ def _note_folder(server: BlockingClient, place: str) -> str | None:
     missing = server.run(missing_folder(server.client, bucket, prefix))
     if missing is None:
         return None
-    print_error(f"no object has the prefix {bucket}/{prefix}: the rights apply only to exactly this name")
+    print_error(f"no object has the prefix {bucket}/{prefix}: the permissions apply only to this exact name")
     if not (missing.similar or prefix.isascii()):
         print_error("an empty folder may have this name in another Unicode form: listings do not show it")
     for similar in missing.similar:

@@ -65,7 +65,7 @@ def print_keys(keys: Keys, server: BlockingClient, *, as_json: bool) -> None:
     if expires and token is None:
         print_error(f"the key expires at {format_time(expires)}")
     if command := _first_command(keys, server):
-        print_error(f"to try the keys, run: {command}")
+        print_error(f"to try the credentials, run: {command}")
 
 
 def _first_command(keys: Keys, server: BlockingClient) -> str | None:

@@ -7,7 +7,9 @@ from argparse import ArgumentParser, Namespace
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.terminal import add_json_option, print_error, print_outcome
 
-RETURNS = "came from the setting `users`: remove it there too, or the next start creates it again"
+RETURNS = (
+    "came from the setting `users`: remove it there too, or the server will recreate it at the next startup"
+)
 _PARTS = (
     ("ListAccessKeys", "AccessKeyMetadata", "{*}AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
     ("ListAttachedUserPolicies", "AttachedPolicies", "{*}PolicyArn", "DetachUserPolicy", "PolicyArn"),

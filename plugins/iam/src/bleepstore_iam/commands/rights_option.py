@@ -35,7 +35,7 @@ def add_rights_option(parser: Any, help_: str) -> None:
 
 def add_limit_options(parser: ArgumentParser, subject: str, more: str = "") -> None:
     limits = parser.add_mutually_exclusive_group()
-    add_rights_option(limits, f"limit the {subject} to these rights, {RIGHTS_HELP}{more}")
+    add_rights_option(limits, f"limit the {subject} to these permissions, {RIGHTS_HELP}{more}")
     limits.add_argument(
         "--policy", metavar="FILE", help=f"limit the {subject} to the policy in this JSON file"
     )
@@ -99,7 +99,7 @@ def limiting_policy(rights: Sequence[str], file: str | None) -> str | None:
     try:
         json.loads(policy.strip())
     except (ValueError, RecursionError) as error:
-        raise CommandFailed(f"{file} is not a policy in JSON: {error}") from None
+        raise CommandFailed(f"{file} is not a valid JSON policy: {error}") from None
     _note_mistakes(file, policy)
     return policy.strip()
 

@@ -42,10 +42,12 @@ def run(server: BlockingClient, options: Namespace) -> None:
         _create(server, options)
         return
     if options.secret_argument is not None:
-        raise CommandFailed(f"--{change} takes one access key, and the command one NAME")
+        raise CommandFailed(f"--{change} takes one access key, and the command takes one NAME")
     for option in (*KEY_OPTIONS, "rights", "policy"):
         if getattr(options, option):
-            raise CommandFailed(f"--{option.replace('_', '-')} is for a new key, and not for --{change}")
+            raise CommandFailed(
+                f"--{option.replace('_', '-')} applies only to a new key and cannot be used with --{change}"
+            )
     key = {"UserName": options.name, "AccessKeyId": getattr(options, change)}
     if change == "remove":
         configured = configured_keys(server, options.name)
@@ -63,7 +65,7 @@ def _create(server: BlockingClient, options: Namespace) -> None:
         if rights.partition(":")[0] not in RIGHTS:
             raise CommandFailed(
                 f"--rights {rights}: expected one of {', '.join(RIGHTS)}, or one with :BUCKET or "
-                ":BUCKET/FOLDER/; for other rights of a key, use --policy FILE"
+                ":BUCKET/FOLDER/; to give a key other permissions, use --policy FILE"
             )
     policy = limiting_policy(options.rights, options.policy)
     requested = requested_key(options) | ({} if policy is None else {"PolicyDocument": policy})

@@ -18,21 +18,21 @@ from bleepstore_iam.commands.rights_option import add_limit_options, limiting_po
 
 SHORTEST = Duration.parse("15m")
 LONGEST = Duration.parse("7d")
-_OWN_SESSION = "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user"
+_OWN_SESSION = "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to that user's credentials"
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Print temporary keys for a shell. The session belongs to the key that signs the command, by default "
-        f"that of the first account. For a session of a user, {_OWN_SESSION}."
+        "Print temporary credentials for a shell. The session belongs to the access key that signs the "
+        f"request, by default the root account's. To create a session for a user, {_OWN_SESSION}."
     )
     parser.add_argument("user", nargs="?", help=SUPPRESS)
     add_limit_options(parser, "session", "; or the name or ARN of a managed policy")
-    help_ = f"how long the keys are valid, {SHORTEST} to {LONGEST} (default: 1h)"
+    help_ = f"how long the credentials are valid, {SHORTEST} to {LONGEST} (default: 1h)"
     parser.add_argument(
         "--for", dest="duration", type=_duration, default="1h", metavar="DURATION", help=help_
     )
-    parser.add_argument("--name", default="shell", help="name of the session in logs (default: shell)")
+    parser.add_argument("--name", default="shell", help="session name in logs (default: shell)")
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
@@ -42,15 +42,16 @@ def _duration(value: str) -> Duration:
     except ValueError:
         raise ArgumentTypeError(f"{value!r} is not a duration, such as 30m, 2h or 7d") from None
     if not SHORTEST <= duration <= LONGEST:
-        raise ArgumentTypeError(f"a session lasts {SHORTEST} to {LONGEST}")
+        raise ArgumentTypeError(f"a session must last from {SHORTEST} to {LONGEST}")
     return duration
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
     if options.user is not None:
         raise CommandFailed(
-            f"a session belongs to the key that requests it, so the command takes no user: for a session of "
-            f"{options.user}, {_OWN_SESSION}, or create a key with `bleepstore user key NAME --expires 2h`"
+            "a session belongs to the key that requests it, so the command takes no user: to create a "
+            f"session for {options.user}, {_OWN_SESSION}, or create a key with `bleepstore user key NAME "
+            "--expires 2h`"
         )
     parameters = {"RoleSessionName": options.name, "DurationSeconds": str(options.duration // 1000)}
     parameters |= _policies(server, options)
@@ -59,7 +60,9 @@ def run(server: BlockingClient, options: Namespace) -> None:
         reply = server.sts("AssumeRole", **parameters)
     except Refusal as refusal:
         if refusal.code in ("InvalidAction", "NotImplemented"):
-            raise CommandFailed(f"{server.endpoint} has no temporary credentials: upgrade it") from refusal
+            raise CommandFailed(
+                f"{server.endpoint} does not support temporary credentials: upgrade it"
+            ) from refusal
         raise
     keys = Keys(
         name=options.name,
@@ -73,8 +76,10 @@ def run(server: BlockingClient, options: Namespace) -> None:
         owner = (
             f"user {caller.rpartition('/')[2]}" if "/" in caller else f"account {server.client.access_key}"
         )
-        rights = "limited" if options.rights or options.policy else "all its"
-        print_error(f"the session of {owner} has {rights} rights, and ends at {format_time(keys.expires)}")
+        rights = "limited" if options.rights or options.policy else "all of its"
+        print_error(
+            f"the session of {owner} has {rights} permissions and expires at {format_time(keys.expires)}"
+        )
     note_places(server, options, ["session", f"--for={options.duration}", f"--name={options.name}"])
 
 

@@ -23,15 +23,15 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 SERVICE_TIMEOUT = 15.0
 """Seconds to wait for a node in service. During the election of a leader there is none."""
 POLL_INTERVAL = 0.2
-NO_SPARE = "no other node may fail: writes would stop until it returns"
+NO_SPARE = "if another node fails, writes will stop until it returns"
 
 
 def check_engine(settings: Settings) -> None:
     """Check that the configuration is for a cluster and not a single server. Raises CommandFailed."""
     if settings.metadata.engine != "raft":
         raise CommandFailed(
-            f"metadata.engine: is {settings.metadata.engine}; this command needs raft: "
-            "name the configuration of a node with --config"
+            f"metadata.engine: is {settings.metadata.engine}; this command needs raft: pass a node's "
+            "configuration file with --config"
         )
 
 
@@ -93,8 +93,8 @@ async def status_of(client: Client, known: Sequence[Member]) -> ClusterStatus:
     status = await status_of_first_store(client, known)
     if status.other_stores and not await ask_statuses(client, [known[0].address]):
         raise CommandFailed(
-            f"{known[0]} does not answer, and its peers belong to different stores; run this command on a "
-            "running node of the store that you mean"
+            f"{known[0]} is not responding, and its peers belong to different stores; run this command on a "
+            "running node of the store you want"
         )
     return status
 
@@ -104,7 +104,7 @@ async def status_of_first_store(client: Client, known: Sequence[Member]) -> Clus
     try:
         return await cluster_status(client, known)
     except StorageFault as fault:
-        raise CommandFailed(f"no node of the cluster answers; {fault}") from fault
+        raise CommandFailed(f"no cluster node responds; {fault}") from fault
 
 
 async def status_in_service(client: Client, known: Sequence[Member]) -> ClusterStatus:
@@ -117,8 +117,9 @@ async def status_in_service(client: Client, known: Sequence[Member]) -> ClusterS
         if time.monotonic() > end:
             silent = [node.address for node in status.nodes if not node.version]
             raise CommandFailed(
-                f"no node is in service after {format_duration(SERVICE_TIMEOUT)}: most of the nodes that "
-                f"keep the log must run, and these do not answer: {', '.join(silent) or 'none'}"
+                f"no node is in service after {format_duration(SERVICE_TIMEOUT)}: a majority of the nodes "
+                "that store the Raft log must be running, and these are not responding: "
+                f"{', '.join(silent) or 'none'}"
             )
         await asyncio.sleep(POLL_INTERVAL)
     return status

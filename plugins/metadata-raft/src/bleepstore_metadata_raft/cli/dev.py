@@ -45,9 +45,9 @@ RESTART_DELAY = 5.0
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("directory", type=Path, metavar="DIR", help="directory for the data of the nodes")
-    parser.add_argument("-n", "--nodes", type=int, metavar="N", help="number of nodes (3)")
-    text = "S3 port of the first node (9000); if it is in use, the next free ports are used"
+    parser.add_argument("directory", type=Path, metavar="DIR", help="directory for the nodes' data")
+    parser.add_argument("-n", "--nodes", type=int, metavar="N", help="number of nodes (default: 3)")
+    text = "S3 port of the first node (default: 9000); if it is in use, the next free ports are used"
     parser.add_argument("--port", type=int, default=9000, help=text)
 
 
@@ -57,7 +57,7 @@ def run(options: Namespace) -> int:
     files = sorted(folder.glob("node-*.yaml"))
     if files and options.nodes not in (None, len(files)):
         raise CommandFailed(
-            f"{folder}: was made with -n {len(files)}; use another directory for -n {options.nodes}"
+            f"{folder}: was created with -n {len(files)}; use another directory for -n {options.nodes}"
         )
     if not files:
         files = _make_nodes(folder, options.nodes or 3, options.port)
@@ -68,7 +68,7 @@ def run(options: Namespace) -> int:
 def _make_nodes(folder: Path, count: int, port: int) -> list[Path]:
     """Write the configurations of the nodes. Raises CommandFailed."""
     if not 1 <= count <= 9:
-        raise CommandFailed("--nodes: must be 1 to 9")
+        raise CommandFailed("--nodes: must be between 1 and 9")
     port = _free_ports(port, count)
     peers = [f"{HOST}:{port + INTERNAL + 3 * number}" for number in range(count)]
     secret = secrets.token_hex(16)
@@ -107,7 +107,9 @@ def _free_ports(first: int, count: int) -> int:
                 system.check_port(HOST, port + offset)
                 taken.enter_context(socket.create_server((HOST, port + offset)))
             return port
-    raise CommandFailed(f"--port: no {count} consecutive ports are free from {first} on; choose a lower one")
+    raise CommandFailed(
+        f"--port: cannot find {count} consecutive free ports starting at {first}; choose a lower one"
+    )
 
 
 class Node:
@@ -175,7 +177,7 @@ def _introduction(nodes: Sequence[Node]) -> Sequence[str]:
         f"    aws --endpoint-url {nodes[-1].url} s3 ls",
         f"  bleepstore cluster status --config {shlex.quote(str(folder / f'{nodes[0].name}.yaml'))}",
         "",
-        "Clients can use any node. If you kill a node, it is started again. Press Ctrl-C to stop all nodes.",
+        "Clients can use any node. If you kill a node, it is restarted. Press Ctrl-C to stop all nodes.",
         "",
     )
 
@@ -198,7 +200,7 @@ async def _watch(nodes: Sequence[Node]) -> None:
 def _row(node: Node, status: ClusterStatus, *, with_entry: bool) -> Sequence[str]:
     member = next((member for member in status.nodes if member.address == node.address), None)
     if not node.pid:
-        state = f"ended, see {node.log.name}"
+        state = f"exited, see {node.log.name}"
     elif member is None or not member.version:
         state = "starting"
     else:

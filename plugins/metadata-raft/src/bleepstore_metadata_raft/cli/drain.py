@@ -28,7 +28,7 @@ from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 SILENCE = 60.0
 """Seconds for which the node may be away, for example for a restart, before the command ends."""
 STATES = {
-    "keeping": "keeps files again",
+    "keeping": "stores files again",
     "draining": "is being drained; `bleepstore cluster status` shows the progress",
     "drained": "drained; stop it, then run `bleepstore cluster remove {node}`",
 }
@@ -39,15 +39,17 @@ TOO_FEW = (
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Move the files of a running node to the other nodes, and wait until they have all of them. The node "
-        "continues to answer clients, and keeps no new files. The drain continues if you interrupt this "
-        "command or restart the node. Afterwards stop the node, and run `bleepstore cluster remove`."
+        "Move a running node's files to the other nodes and wait until the move is complete. The node keeps "
+        "serving clients but stores no new files. The drain continues even if you interrupt this command or "
+        "restart the node. When it finishes, stop the node and run `bleepstore cluster remove`."
     )
     parser.add_argument(
-        "node", metavar="NODE", help="id or address of the node, see `bleepstore cluster status`"
+        "node", metavar="NODE", help="node id or address, as shown by `bleepstore cluster status`"
     )
-    parser.add_argument("--no-wait", action="store_true", help="return when the drain has begun")
-    parser.add_argument("--undo", action="store_true", help="end the drain: the node gets its files back")
+    parser.add_argument("--no-wait", action="store_true", help="return as soon as the drain has started")
+    parser.add_argument(
+        "--undo", action="store_true", help="cancel the drain and move the files back to the node"
+    )
     add_json_option(parser)
 
 
@@ -65,7 +67,7 @@ async def _run(settings: Settings, options: Namespace) -> tuple[str, str]:
         status = await status_in_service(client, known)
         node = find_node(status, options.node)
         if not node.version:
-            raise CommandFailed(f"{node.id}: does not answer; start it, or run `bleepstore cluster remove`")
+            raise CommandFailed(f"{node.id}: is not responding; start it, or run `bleepstore cluster remove`")
         await _check_release(client, node)
         if options.undo:
             await client.ask(node.member, "DELETE", "/drain")
@@ -92,7 +94,7 @@ async def _check_others(client: Client, status: ClusterStatus, node: NodeStatus,
     for other in others:
         if not other.version:
             raise CommandFailed(
-                f"{other.id}: does not answer and cannot take files; start or remove it first"
+                f"{other.id}: is not responding and cannot receive files; start or remove it first"
             )
         await _check_release(client, other)
 
@@ -130,6 +132,6 @@ async def _states(
             end = time.monotonic() + SILENCE
         await asyncio.sleep(POLL_INTERVAL)
     raise CommandFailed(
-        f"{node.id}: does not answer or cannot write to the log; it continues when it can, see `bleepstore "
-        "cluster status`"
+        f"{node.id}: is not responding or cannot write to the Raft log; it will resume when it recovers, see "
+        "`bleepstore cluster status`"
     )

@@ -43,9 +43,9 @@ PASSES = 5
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Copy all data of the running cluster into DIR, a new directory. A single server can use it: "
-        "`bleepstore serve DIR`, with `metadata.engine: sqlite`. The cluster continues to work, but the copy "
-        "may lack what is written after the start of this command."
+        "Copy all data from the running cluster into the new directory DIR. To serve the copy from a single "
+        "server, run `bleepstore serve DIR` with `metadata.engine: sqlite`. The cluster stays available, but "
+        "writes made after this command starts may be missing from the copy."
     )
     add_json_option(parser)
 
@@ -83,7 +83,7 @@ async def _export(options: Namespace, directory: Path) -> None:
                         break
                 else:
                     raise CommandFailed(
-                        "objects are deleted faster than they are copied; stop the clients first"
+                        "objects are being deleted faster than they can be copied; stop the clients first"
                     )
                 store_id = services.metadata.store_id
         else:
@@ -102,7 +102,7 @@ def _check_directory(database: Path, incoming: Path, settings: Settings) -> None
         # A server may have used the empty store since the interruption.
         can_continue = incoming.exists() and is_unused(database, None, configured_buckets(settings))
         if not can_continue:
-            raise CommandFailed(f"{database}: there is a store already; use a new directory")
+            raise CommandFailed(f"{database}: a store already exists; use a new directory")
     for path in incoming.glob("*"):
         is_disposable = is_desktop_file(path.name) and path.is_file()
         if not is_disposable and not path.name.startswith(f"{database.name}-copy-"):

@@ -19,9 +19,9 @@ from bleepstore_metadata_raft.node_identity import identity, identity_path, rene
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Run this on the new machine, with its configuration. It checks that the cluster answers and accepts "
-        "the node, and creates the node's id. Then run `bleepstore serve` with the same arguments to join. A "
-        "node that was removed can return in the same way, and keeps its data."
+        "Run this on the new machine, with its configuration. It checks that the cluster is reachable and "
+        "accepts the node, and creates the node's id. Then run `bleepstore serve` with the same arguments to "
+        "join. A removed node can rejoin in the same way and keeps its data."
     )
     text = "also remove the node OLD, which must be stopped and must not return"
     parser.add_argument("--replace", metavar="OLD", help=text)
@@ -59,7 +59,7 @@ async def _check(settings: Settings, replaced: str | None) -> None:
         _check_removed(path, nodes)
     for node in nodes:
         if node.address == cluster.bind_addr and node.version:
-            raise CommandFailed(f"cluster.bind_addr: the node {node.id} already runs at this address")
+            raise CommandFailed(f"cluster.bind_addr: node {node.id} is already running at this address")
         if node.id == cluster.node_id and replaced not in (node.id, node.address):
             raise CommandFailed(
                 f"cluster.node_id: {node.id} is already a member; if it will not return, use --replace "
@@ -71,4 +71,4 @@ def _check_removed(database: Path, nodes: Sequence[NodeStatus]) -> None:
     """Check that the store belongs to a node that was removed. Raises CommandFailed."""
     kept = identity_path(database)
     if not kept.exists() or identity(kept, "").id in {node.id for node in nodes}:
-        raise CommandFailed(f"{database}: there is a store already; a new node needs an empty directory")
+        raise CommandFailed(f"{database}: a store already exists; a new node needs an empty directory")

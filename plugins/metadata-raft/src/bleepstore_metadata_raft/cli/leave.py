@@ -28,10 +28,10 @@ from bleepstore_metadata_raft.node_identity import drain_path, identity_path, re
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Use this if most nodes are lost permanently, and the others refuse writes. It changes the data of a "
-        "stopped node, so that a single server can use it with `metadata.engine: sqlite`, or a new cluster "
-        "can start with it. The data consists of all metadata that this node has applied, all small objects, "
-        "and the files on this node. While most nodes work, use `bleepstore cluster export`."
+        "Use this if a majority of the nodes is permanently lost and the rest refuse writes. It converts a "
+        "stopped node's data for use by a single server (`metadata.engine: sqlite`) or by the first node of "
+        "a new cluster. The result contains all metadata that this node has applied, all small objects, and "
+        "the files stored on this node. If a majority still works, use `bleepstore cluster export` instead."
     )
     add_json_option(parser)
 

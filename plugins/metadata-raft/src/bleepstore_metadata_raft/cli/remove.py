@@ -23,19 +23,18 @@ from bleepstore_metadata_raft.cluster_status import ClusterStatus
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 
-FORCE = "remove the node even if files lose their last copy"
-UNCHECKED = "no node in service has a release that can check whether files lose their last copy"
+FORCE = "remove the node even if it holds the last copy of some files"
+UNCHECKED = "no node in service runs a release that can check whether files would lose their last copy"
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Remove a node that is stopped and whose disk will not return. The other nodes create new copies of "
-        "its files, and no longer keep records of deleted files for it. The command refuses if a file has no "
-        "copy on the other nodes that answer. To add the node again, run `bleepstore cluster join` on "
-        "its machine."
+        "Remove a stopped node whose disk will not return. The other nodes create new copies of its files "
+        "and stop tracking deleted files for it. The command fails if a file has no copy on any other "
+        "reachable node. To add the node again, run `bleepstore cluster join` on its machine."
     )
     parser.add_argument(
-        "node", metavar="NODE", help="id or address of the node, see `bleepstore cluster status`"
+        "node", metavar="NODE", help="node id or address, as shown by `bleepstore cluster status`"
     )
     parser.add_argument("--force", action="store_true", help=FORCE)
     add_json_option(parser)
@@ -62,7 +61,7 @@ async def remove(settings: Settings, name: str, *, force: bool) -> str:
         status = await status_in_service(client, known)
         member = find_node(status, name)
         if member.version:
-            raise CommandFailed(f"{member.id}: runs at {member.address}; stop it first")
+            raise CommandFailed(f"{member.id}: is running at {member.address}; stop it first")
         end = time.monotonic() + SERVICE_TIMEOUT
         may_remove = force
         while True:
@@ -87,12 +86,11 @@ async def _check_last_copies(client: Client, status: ClusterStatus, id: str) -> 
         except OtherRelease:
             continue
         if answer["files"]:
-            silent = f" that answers ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
+            silent = f" that responded ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
             raise CommandFailed(
                 f"{id}: may have the last copy of {counted(answer['files'], 'file')}, which "
-                f"{'is' if answer['files'] == 1 else 'are'} on no other "
-                f"node{silent}; start it and run `bleepstore cluster drain {id}`, or give these files up "
-                "with --force"
+                f"{'is' if answer['files'] == 1 else 'are'} on no other node{silent}; start it and run "
+                f"`bleepstore cluster drain {id}`, or abandon these files with --force"
             )
         return
     print_error(UNCHECKED)

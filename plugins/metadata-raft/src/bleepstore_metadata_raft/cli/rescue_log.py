@@ -34,9 +34,9 @@ POLL_INTERVAL = 1.0
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Use this if the status reports log-quorum-lost. The log then forgets the nodes that were replaced "
-        "or removed, and gets new copies. Writes continue. Never start the old disks of these nodes again. "
-        "The command changes nothing in any other state."
+        "Use this if the status reports log-quorum-lost. It drops replaced and removed nodes from the Raft "
+        "log, so that new copies of the log can be created. Writes continue. Never start a node from one of "
+        "their old disks again. In any other state, the command changes nothing."
     )
     add_json_option(parser)
 
@@ -46,7 +46,7 @@ def run(options: Namespace) -> int:
     removed = asyncio.run(_rescue(options.settings, Line(as_json=options.json)))
     print_outcome(
         {"removed_servers": removed},
-        f"the log has removed {counted(removed, 'server')} of former nodes, and admits the new nodes",
+        f"the log has removed {counted(removed, 'server')} of former nodes and now admits the new nodes",
         options.complete("wait until `bleepstore cluster status` exits with 0 before you stop a node"),
         as_json=options.json,
     )
@@ -60,13 +60,13 @@ async def _rescue(settings: Settings, line: Line) -> int:
         node, quorum = await _settled_quorum(client, status.serving)
         if not quorum.is_lost:
             raise CommandFailed(
-                "the log has not lost its quorum with former nodes, so nothing was changed; "
-                "`bleepstore status` names the remedy for each problem"
+                "the Raft log has not lost its quorum because of former nodes, so nothing was changed; "
+                "`bleepstore status` shows how to fix each problem"
             )
         if step := first_step(quorum, len(status.nodes)):
             raise CommandFailed(f"nothing was changed; first {step}")
         await client.ask(node, "POST", "/quorum")
-        line.say(f"{len(quorum.voters)} of the {quorum.size} log servers elect a leader")
+        line.say(f"{len(quorum.voters)} of the {quorum.size} log servers are electing a leader")
         await _wait_for_removal(client, node)
     return quorum.former
 
@@ -91,7 +91,7 @@ async def _first_answer(client: Client, nodes: Sequence[Member]) -> tuple[Member
     for node in nodes:
         with contextlib.suppress(OtherRelease):
             return node, await _quorum(client, node)
-    raise CommandFailed("no node in service has a release with this command; upgrade a node")
+    raise CommandFailed("no node in service runs a release with this command; upgrade a node")
 
 
 async def _quorum(client: Client, node: Member) -> Quorum:
@@ -108,6 +108,6 @@ async def _wait_for_removal(client: Client, node: Member) -> None:
             if quorum.has_leader and not quorum.former:
                 return
     raise CommandFailed(
-        f"the servers of former nodes are not removed after {format_duration(REMOVAL_TIMEOUT)}; check that "
-        "all nodes run, and see `bleepstore status`"
+        f"the servers of former nodes have not been removed after {format_duration(REMOVAL_TIMEOUT)}; check "
+        "that all nodes are running, and see `bleepstore status`"
     )

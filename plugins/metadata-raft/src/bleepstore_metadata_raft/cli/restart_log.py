@@ -26,13 +26,13 @@ MAX_COPIES = 3
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Use this if the nodes have stopped because their log has lost entries. Start all nodes first. The "
-        "node with the most changes in its metadata begins a new log, and the other nodes copy its metadata. "
+        "Use this if the nodes have stopped because the Raft log has lost entries. Start all nodes first. "
+        "The node with the most up-to-date metadata starts a new log, and the other nodes copy its metadata. "
         "The command changes nothing while a node is in service."
     )
     text = (
-        "continue if only most nodes answer, or if the log elects no leader; writes that are in the metadata "
-        "of none of these nodes are lost"
+        "continue even if only a majority of the nodes responds, or if the Raft log cannot elect a leader; "
+        "writes that none of these nodes has applied are lost"
     )
     parser.add_argument("--force", action="store_true", help=text)
     add_json_option(parser)
@@ -59,12 +59,12 @@ async def _restart(settings: Settings, *, force: bool, as_json: bool) -> None:
         )
         await client.ask(source.member, "POST", "/log", asdict(generation))
         for node, position in positions.items():
-            role = "begins the new log" if node is source else f"copies the metadata of {source.id}"
+            role = "starts the new log" if node is source else f"copies the metadata of {source.id}"
             line.say(f"{node.id}: has {position.seq} changes up to entry {position.applied}, {role}")
         failed = await _wait_for_service(client, nodes)
     print_outcome(
         {"source": source.id, "generation": generation.number, "not_in_service": failed},
-        *(f"{node}: is not in service; `bleepstore status` names the remedy" for node in failed),
+        *(f"{node}: is not in service; `bleepstore status` shows how to fix it" for node in failed),
         "the cluster accepts writes again",
         as_json=as_json,
     )
@@ -76,13 +76,13 @@ def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
     silent = ", ".join(f"{node.id} at {node.address}" for node in status.nodes if not node.version)
     if 2 * len(nodes) <= len(status.nodes):
         raise CommandFailed(
-            f"most nodes must run, and these do not answer: {silent}; start them, or use `bleepstore cluster "
-            "leave` if they are lost"
+            f"a majority of the nodes must be running, and these are not responding: {silent}; start them, "
+            "or use `bleepstore cluster leave` if they are lost"
         )
     if silent and not force:
         raise CommandFailed(
-            f"these nodes do not answer and may have the latest writes: {silent}; start them, or use --force "
-            "if they are lost"
+            f"these nodes are not responding and may have the latest writes: {silent}; start them, or use "
+            "--force if they are lost"
         )
     return nodes
 
@@ -92,20 +92,20 @@ async def _position(client: Client, node: NodeStatus) -> LogPosition:
     try:
         return await ask_position(client, node.member)
     except OtherRelease as fault:
-        raise CommandFailed(f"all nodes must run with this release: {fault}") from fault
+        raise CommandFailed(f"all nodes must be running this release: {fault}") from fault
 
 
 def choose_source(positions: Mapping[NodeStatus, LogPosition], *, force: bool) -> NodeStatus:
     """The node with the most advanced database. Raises CommandFailed if the log must not be replaced."""
     if serving := [position.id for position in positions.values() if position.in_service]:
         raise CommandFailed(
-            f"the log works, and these nodes are in service: {', '.join(serving)}; `bleepstore status` names "
-            "the remedy for each problem"
+            f"the log works, and these nodes are in service: {', '.join(serving)}; `bleepstore status` shows "
+            "how to fix each problem"
         )
     if not force and not any(position.needs_new_log for position in positions.values()):
         raise CommandFailed(
-            "no node has found that the log lacks entries; if all nodes have run for minutes and the log has "
-            "no leader, use --force"
+            "no node has detected missing log entries; if all nodes have been running for several minutes "
+            "and the log has no leader, use --force"
         )
 
     def progress(node: NodeStatus) -> tuple[int, int, bool, int]:
@@ -133,7 +133,7 @@ async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> list
             return sorted(waiting)
         if time.monotonic() > end:
             raise CommandFailed(
-                f"the new log has begun, but {', '.join(sorted(waiting))} did not enter service yet; "
-                "see `bleepstore status`"
+                f"the new log has started, but {', '.join(sorted(waiting))} did not enter service yet; see "
+                "`bleepstore status`"
             )
         await asyncio.sleep(POLL_INTERVAL)

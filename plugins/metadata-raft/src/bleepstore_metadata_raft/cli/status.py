@@ -23,8 +23,9 @@ from bleepstore_metadata_raft.other_stores import SEPARATE_STORES, separate_stor
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a "
-        "problem or is out of service, or the log has no majority. Exit code 2: no node answers."
+        "Show the state of all nodes, as reported by the nodes in the configuration. Exits with 1 if a node "
+        "has a problem or is out of service, or if the Raft log has no majority. Exits with 2 if no node "
+        "responds."
     )
     parser.add_argument("--json", action="store_true", help="as JSON")
 
@@ -106,7 +107,7 @@ def describe(status: ClusterStatus) -> list[str]:
 
 def _suggestion(status: ClusterStatus) -> Iterator[str]:
     if weights := [f"{node.suggested_weight} on {node.id}" for node in status.nodes if node.suggested_weight]:
-        yield f"the disks differ: to store more, set cluster.weight to {', '.join(weights)}"
+        yield f"the disks differ in size: to store more, set cluster.weight to {', '.join(weights)}"
 
 
 def _third_copy(status: ClusterStatus, settings: Settings) -> Iterator[str]:
@@ -125,7 +126,7 @@ def _state(node: NodeStatus) -> str:
 def _log(status: ClusterStatus) -> str:
     log = status.log
     if log is None:
-        return "log: does not answer, because it elects a leader or has no majority"
+        return "log: does not answer, because it is electing a leader or has no majority"
     size = f"{log['size'] / 1_000_000:.1f} MB, entries {log['first']} to {log['last']}"
     # Older releases report "" for a member without a name.
     members = ", ".join(sorted(filter(None, log["members"])))

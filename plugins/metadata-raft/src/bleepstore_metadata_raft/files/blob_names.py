@@ -20,5 +20,5 @@ def is_blob_name(name: object) -> bool:
 def checked_name(name: str, fault: type[StorageFault]) -> str:
     """Return the name. Raises ``fault`` if it is invalid."""
     if not is_blob_name(name):
-        raise fault(f"{name!r:.256} is not the name of a blob")
+        raise fault(f"{name!r:.256} is not a valid blob name")
     return name

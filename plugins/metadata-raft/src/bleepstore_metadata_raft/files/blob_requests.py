@@ -68,7 +68,7 @@ class BlobRequests:
     async def _get(self, incoming: Incoming) -> Answer:
         size, start, length = (int(incoming.query[name]) for name in ("size", "start", "length"))
         if min(size, start, length) < 0:
-            raise ValueError("a negative span")
+            raise ValueError("negative byte range")
         blob = Blob(name=_name(incoming.name), size=size)
         return _pieces(await self._disk.open(blob, start, length))
 
@@ -81,7 +81,7 @@ class BlobRequests:
         question = await incoming.question()
         is_promise = not question.get("any")
         if is_promise and question["members"] != self._backend.membership.number:
-            raise Unavailable("this node has another list of members")
+            raise Unavailable("this node has a different member list")
         blobs = [Blob(name=_name(name), size=int(size)) for name, size in question["blobs"]]
         # Checked before and after: this node may begin or finish to delete a copy while it opens the files.
         leaving = self._backend.being_deleted if is_promise else set()
@@ -102,7 +102,7 @@ class BlobRequests:
 def _name(name: str) -> str:
     """Check the name of a blob, because it becomes a path on the disk. Raises ValueError."""
     if NAME.fullmatch(name) is None:
-        raise ValueError("not the name of a blob")
+        raise ValueError("invalid blob name")
     return name
 
 

@@ -211,7 +211,7 @@ class Copies:
 
     def out_of_space(self) -> OutOfSpace:
         """The error for a file that does not fit on this node."""
-        return OutOfSpace(f"node {self.membership.me.id} has no room for the file")
+        return OutOfSpace(f"node {self.membership.me.id} has no space for the file")
 
     def new(
         self,
@@ -287,9 +287,7 @@ class Copies:
             try:
                 await self._client.ask(member, "DELETE", f"/blobs/{checked_name(name, BlobMissing)}")
             except StorageFault as fault:
-                log.info(
-                    "a copy of blob %s cannot be deleted now, and the next repair does it: %s", name, fault
-                )
+                log.info("cannot delete a copy of blob %s; the next repair will delete it: %s", name, fault)
 
     def in_background(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run work for which no request waits."""

@@ -45,7 +45,7 @@ class CopyNotes:
             with os.fdopen(os.open(self._path("owed", member), flags, 0o600), "ab") as file:
                 file.write(b"." if has_too_few else b"")
         except OSError as error:
-            log.warning("node %s lacks a copy, and this cannot be noted: %s", member, error)
+            log.warning("cannot record that node %s is missing a copy: %s", member, error)
 
     def owed(self) -> Counter[str]:
         """The members that lack copies, each with the number of writes that have too few copies."""

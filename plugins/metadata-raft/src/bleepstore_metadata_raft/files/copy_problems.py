@@ -19,8 +19,8 @@ ROUND_WAIT = 3.0
 """Seconds for which the check waits for a round. Short rounds then cause no problem."""
 WAIT = "Keep all nodes running until the files are copied."
 ADD_SPACE = (
-    "Give the node another disk with `bleepstore disks add DIR DISK`, or a lower `cluster.weight`. "
-    "If most nodes are full, add a node or delete objects."
+    "Add a disk to the node with `bleepstore disks add DIR DISK`, or lower its `cluster.weight`. If most "
+    "nodes are full, add a node or delete objects."
 )
 DISK_REMEDY = (
     "Mount the disk. If it is dead, run `bleepstore disks forget DIR {}`: the node then fetches the files."
@@ -35,8 +35,8 @@ async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
     await schedule.settle(ROUND_WAIT)
     problems = [*_without_copy(schedule), *_missing(schedule), *_draining(schedule)]
     if not problems and not schedule.is_current:
-        text = "The node counts the copies of its files after a start or a change. Some may be missing."
-        remedy = "Wait before you stop a node. If this lasts, read the server log of the node."
+        text = "The node is counting the copies of its files after startup or a change. Some may be missing."
+        remedy = "Wait before you stop a node. If this persists, check the node's server log."
         problems.append(Problem(kind="copies-uncounted", severity="warning", text=text, remedy=remedy))
     problems += _healing(schedule.healing, schedule.backend.membership)
     problems += await _full(schedule)
@@ -51,8 +51,8 @@ async def _full(schedule: RepairSchedule) -> list[Problem]:
         return []
     available = await free_space.available()
     text = (
-        "The node is full and is passed over: new files go to nodes with space. It has space for "
-        f"{format_bytes(available)}, and keeps {format_bytes(free_space.kept)} free for other data."
+        f"The node is full, so new files are stored on other nodes. It has {format_bytes(available)} "
+        f"available and reserves {format_bytes(free_space.kept)} for other data."
     )
     if passed_over:
         text += f" It has no space for {counted(passed_over, 'file')} that it should have."
@@ -75,9 +75,9 @@ def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
             kind="files-without-copy",
             subject="unreachable",
             severity="critical",
-            text=f"No node that answers has a copy of {counted(count.unreachable, 'file')} that this node "
+            text=f"No reachable node has a copy of {counted(count.unreachable, 'file')} that this node "
             "should have. Their objects cannot be read.",
-            remedy="Start the nodes that are down, and mount the disks that are missing.",
+            remedy="Start the nodes that are down, and mount the missing disks.",
         )
 
 
@@ -90,7 +90,7 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
     remedy = WAIT
     if count.fault:
         progress += f" The last attempt failed: {count.fault}."
-        remedy = "Mend the cause of the failure. The node then continues automatically."
+        remedy = "Fix the cause of the failure. The node then continues automatically."
     lack = f"{counted(too_few, 'file')} {'has' if too_few == 1 else 'have'} fewer than {replicas} copies"
     if too_few > 0 and members < replicas:
         text = f"{lack}, because the cluster has {counted(members, 'node')}."
@@ -98,7 +98,7 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif disks := ", ".join(schedule.missing_disks):
         if too_few > 0:
-            text = f"{lack}, because a disk of the node is missing: {disks}."
+            text = f"{lack}, because one of the node's disks is missing: {disks}."
             remedy = DISK_REMEDY.format(shlex.quote(min(schedule.missing_disks)))
             yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif too_few > 0 and count.passed_over and count.missing <= count.lost + count.unreachable:
@@ -107,10 +107,10 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
             text += f" The last attempt failed: {count.fault}."
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=ADD_SPACE)
     elif too_few > 0:
-        text = f"{lack}. The node fetches its files: {progress}"
+        text = f"{lack}. The node is fetching its files: {progress}"
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif count.missing > count.lost + count.unreachable:
-        text = f"The node takes over {counted(count.missing, 'file')} from other nodes: {progress}"
+        text = f"The node is taking over {counted(count.missing, 'file')} from other nodes: {progress}"
         yield Problem(kind="files-moving", severity="warning", text=text, remedy=remedy)
 
 
@@ -123,7 +123,7 @@ def _draining(schedule: RepairSchedule) -> Iterator[Problem]:
         yield Problem(kind="node-draining", severity="warning", text=text, remedy=remedy)
     elif surplus := schedule.repair.count.surplus:
         text = (
-            f"The node hands {counted(surplus, 'file')} over to other nodes: "
+            f"The node is handing {counted(surplus, 'file')} over to other nodes: "
             f"{schedule.draining.describe(monotonic())}"
         )
         yield Problem(kind="node-draining", severity="warning", text=text, remedy=WAIT)
@@ -151,19 +151,20 @@ def _healing(healing: Healing, membership: Membership) -> list[Problem]:
     dead = _nodes(healing.dead)
     if older := older_members(membership):
         text = (
-            f"The copies on {dead} are not replaced, because {_nodes(older)} last ran release 0.6 or earlier."
+            f"The copies on {dead} are not being replaced, because {_nodes(older)} last ran release 0.6 or "
+            "earlier."
         )
         remedy = "Upgrade all nodes. If a node will not return, run `bleepstore cluster remove NODE`."
         return [Problem(kind="healing-stopped", severity="warning", text=text, remedy=remedy)]
     if healing.left == 0:
         return []
     if healing.left is None:
-        text = f"The node counts the files that have too few copies without {dead}."
+        text = f"The node is counting the files that have too few copies without {dead}."
         return [Problem(kind="files-healing", severity="warning", text=text, remedy=WAIT_FOR_HEALING)]
 
     lack = f"Without {dead}, there are too few copies of {counted(healing.left, 'file')}."
     if healing.obstacles is None:
-        text = f"{lack} This node sends them to other nodes: {healing.progress.describe(monotonic())}"
+        text = f"{lack} This node is sending them to other nodes: {healing.progress.describe(monotonic())}"
         return [Problem(kind="files-healing", severity="warning", text=text, remedy=WAIT_FOR_HEALING)]
     cause, other_remedy = _cause_and_remedy(healing.obstacles)
     remedy = f"Start {dead}, or {other_remedy}. Healing continues automatically."
@@ -173,15 +174,15 @@ def _healing(healing: Healing, membership: Membership) -> list[Problem]:
 def _cause_and_remedy(obstacles: Obstacles) -> tuple[str, str]:
     if obstacles.awaited:
         awaited = _nodes(obstacles.awaited)
-        return f"Healing waits for an answer from {awaited}, for up to `cluster.heal_after`.", awaited
+        return f"Healing is waiting up to `cluster.heal_after` for a response from {awaited}.", awaited
     if obstacles.fault:
         return f"The last attempt to send one failed: {obstacles.fault}.", "fix the cause of the failure"
     if obstacles.full:
         cause = f"Healing has stopped, because the disks of {_nodes(obstacles.full)} would be nearly full."
         return cause, "add an empty disk or a node, or delete objects"
-    return "Healing has stopped, because no further node can take a copy.", "add a node"
+    return "Healing has stopped, because no other node can store a copy.", "add a node"
 
 
 def _nodes(ids: Collection[str]) -> str:
-    noun = "node" if len(ids) == 1 else "the nodes"
+    noun = "node" if len(ids) == 1 else "nodes"
     return f"{noun} {', '.join(sorted(ids))}"

@@ -165,9 +165,7 @@ class Healing:
         if current.created:
             log.info("healing: sent %d copies to other nodes", current.created)
         if current.left and self._stopped is None:
-            log.warning(
-                "healing: %d files are left with too few copies; see `bleepstore status`", current.left
-            )
+            log.warning("healing: %d files still have too few copies; see `bleepstore status`", current.left)
         self._stopped = current if current.left else None
 
         is_healed = not current.left and not current.other_senders

@@ -123,7 +123,7 @@ class Repair:
         """Log what has changed, and ask the other nodes for a round if there are new substitutes."""
         created = self._substitutes.created
         if created:
-            log.info("repair: sent %d blobs to other nodes, because this node has no room for them", created)
+            log.info("repair: sent %d blobs to other nodes, because this node has no space for them", created)
             for member in self._backend.membership.others:  # their copies may be surplus now
                 self._backend.copies.notes.remind(member.id)
 

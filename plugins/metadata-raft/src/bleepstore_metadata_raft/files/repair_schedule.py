@@ -381,8 +381,11 @@ class RepairSchedule:
                 "Files that this node should have, and that no node can return.",
             ),
             "files_to_move": (self._files_to_move, "Files that this node must fetch or hand over."),
-            "files_passed_over": (count.passed_over, "Files that this node should have and has no room for."),
-            "files_counted": (int(self.is_current), "1 if the counts of files are current, otherwise 0."),
+            "files_passed_over": (
+                count.passed_over,
+                "Files that this node should have but has no space for.",
+            ),
+            "files_counted": (int(self.is_current), "1 if the file counts are current, otherwise 0."),
             "repair_left_seconds": (seconds_left, "Estimated time until the files are moved."),
         }
         measures = [

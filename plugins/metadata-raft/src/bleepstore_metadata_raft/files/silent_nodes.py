@@ -21,7 +21,9 @@ from bleepstore_metadata_raft.files.placement import Placement
 HEALING_KINDS = ("files-healing", "healing-stopped", "too-few-copies", "files-without-copy")
 """Healing is not complete while a node reports one of these problems."""
 HEALED = "Healing is complete: the other nodes have replaced these copies."
-NOT_HEALED = "They are not all replaced yet. Healing begins after `cluster.heal_after`, unless that is off."
+NOT_HEALED = (
+    "They have not all been replaced yet. Healing begins after `cluster.heal_after`, unless that is off."
+)
 
 
 def with_file_problems(
@@ -71,14 +73,14 @@ def _unreachable_files(
     if not unreachable:
         return None
     names = sorted(set().union(*unreachable))
-    subject = f"Node {names[0]} does" if len(names) == 1 else f"The nodes {', '.join(names)} do"
+    subject = f"Node {names[0]} does" if len(names) == 1 else f"Nodes {', '.join(names)} do"
     share = len(unreachable) / len(ENDINGS)
     return Problem(
         kind="files-unreachable",
         severity="critical",
-        text=f"{subject} not answer, and no other node holds a copy of about {share:.1%} of the files. "
-        "The objects with these files cannot be read.",
-        remedy="Start the nodes that are down, or repair the network. Do not remove them or clear their "
+        text=f"{subject} not answer, and no other node holds a copy of about {share:.1%} of the files. The "
+        "affected objects cannot be read.",
+        remedy="Start the nodes that are down, or repair the network. Do not remove them or wipe their "
         "disks: the files would be lost. A higher `storage.replicas` lets more nodes fail at the same time.",
     )
 

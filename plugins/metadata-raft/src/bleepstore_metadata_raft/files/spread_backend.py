@@ -108,7 +108,7 @@ class SpreadBackend(ForwardingBackend):
             answering = await self.copies.answering_out_of_service(needed - serving)
             if serving + len(answering) < needed:
                 raise Unavailable(
-                    f"storage.sync: needs {needed} copies, and only {serving} nodes are in service"
+                    f"storage.sync: needs {needed} copies, but only {serving} nodes are in service"
                 )
 
         checked_name(name, BackendFailed)
@@ -217,7 +217,7 @@ class SpreadBackend(ForwardingBackend):
                 names = names - still_written
             self._abandoned = names
         except Unavailable as fault:
-            log.info("the files of interrupted writes are kept until all nodes answer: %s", fault)
+            log.info("files from interrupted writes are kept until all nodes respond: %s", fault)
             self._abandoned = set()
         return self._abandoned
 
@@ -288,7 +288,7 @@ class SpreadBackend(ForwardingBackend):
             label = await self.read_label(blob.name) if self.keeps_labels else None
             if isinstance(fault, Damaged):
                 await self.backend.set_aside(blob.name, Aside.QUARANTINE)
-                log.warning("%s; it is replaced by a copy from another node", fault)
+                log.warning("%s; it is being replaced by a copy from another node", fault)
             await self.store_copy(blob.name, reader, label, blob.size)
         except OutOfSpace:
             if isinstance(fault, Damaged):

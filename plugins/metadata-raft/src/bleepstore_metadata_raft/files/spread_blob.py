@@ -206,7 +206,7 @@ class SpreadBlob(StagedBlob):
         full = sorted(self._full_members)
         possible_copies = len(copies.membership.members) - len(full)
         if possible_copies < copies.needed:
-            cause = f"storage.sync: needs {copies.needed} copies, and these nodes are full: {', '.join(full)}"
+            cause = f"storage.sync: needs {copies.needed} copies, but these nodes are full: {', '.join(full)}"
             error = OutOfSpace(cause)
             error.add_note(cause)
             return error

@@ -73,7 +73,7 @@ class SpreadReader(BlobReader):
                     self._at += len(piece)
                     yield piece
                 if self._at < self._end:
-                    raise Unavailable(f"blob {self._blob.name} ends too early")
+                    raise Unavailable(f"blob {self._blob.name} is truncated")
             except StorageFault as fault:
                 await self._continue_elsewhere(fault)
 

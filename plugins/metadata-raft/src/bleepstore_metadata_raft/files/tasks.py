@@ -42,7 +42,7 @@ def wrapper(settings: Settings) -> StorageWrapper:
         replicas = settings.storage.replicas
         sync = settings.storage.sync
         if not 1 <= sync <= replicas:
-            raise ConfigError("storage.sync: must be 1 to storage.replicas")
+            raise ConfigError("storage.sync: must be between 1 and storage.replicas")
         database = settings.sections["metadata.raft"].path
         notes = CopyNotes(Path(f"{database}-copies"))
         cluster: ClusterSettings = settings.sections["cluster"]

@@ -49,4 +49,4 @@ class SurplusReporter:
         try:
             await self._client.ask(self._client.membership.me, "POST", "/surplus", sizes)
         except StorageFault as fault:
-            log.info("%d surplus copies stay until the next repair: %s", len(blobs), fault)
+            log.info("keeping %d surplus copies until the next repair: %s", len(blobs), fault)

@@ -110,7 +110,7 @@ class Client:
             async for piece in call:
                 data += piece
                 if len(data) > ANSWER:
-                    raise Unavailable(f"{member} sends too much")
+                    raise Unavailable(f"{member} sent too much data")
         return json.loads(data) if data else None
 
     async def connect(self, address: str) -> ClientConnection:
@@ -215,7 +215,7 @@ class Call:
         if not matches(reply.header("x-bleepstore-signature"), self._signature.of_reply(status)):
             # A proxy answers for a node that restarts, and its other connections outlive that node.
             self._client.blake3_addresses.discard(self.member.address)
-            raise self._lost(f"status {status} without the signature of a member")
+            raise self._lost(f"status {status} without a member's signature")
         self._note_offer(connection)
         if status != 200:
             text = b"".join([piece async for piece in self]).decode()
@@ -260,7 +260,7 @@ class Call:
 
     def _own_connection(self) -> ClientConnection:
         if self._connection is None:
-            raise self._lost("the request was broken off")
+            raise self._lost("the request was aborted")
         return self._connection
 
     async def _wait(self, seconds: float) -> None:

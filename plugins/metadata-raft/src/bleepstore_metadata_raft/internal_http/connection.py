@@ -171,7 +171,7 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
         """Begin a message. Raises ValueError if a text has a line break or is not ASCII."""
         lines = [first_line, *(f"{name}: {value}" for name, value in headers.items())]
         if not "".join(lines).isprintable():
-            raise ValueError("a path or header has a control character")
+            raise ValueError("a path or header contains a control character")
         self._send("\r\n".join(lines).encode("ascii") + b"\r\n\r\n")
 
     def send_frame(self, head: bytes, data: Buffer = b"") -> None:
@@ -248,7 +248,7 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
 
     def on_message_begin(self) -> None:
         if self.message.has_begun:
-            raise ValueError("a second message")
+            raise ValueError("unexpected second message")
         self.message.has_begun = True
 
     def on_url(self, part: bytes) -> None:

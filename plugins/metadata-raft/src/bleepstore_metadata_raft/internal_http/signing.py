@@ -112,7 +112,7 @@ class Stamps:
         try:
             at = float(stamp.partition("-")[0])
         except ValueError:
-            raise Forged("a request has no time") from None
+            raise Forged("a request has no timestamp") from None
         if not abs(now - at) <= WINDOW:
             raise Forged(f"a request is {now - at:.0f} s old; check the clocks of the nodes")
         if abs(now - self._turned) > 2 * WINDOW:  # longer than any stamp is valid
@@ -185,7 +185,7 @@ class Frames:
     def _begin_frame(self, head: bytes) -> None:
         length, signature = _HEAD.unpack(head)
         if length > FRAME:
-            raise Forged("a body has another format")
+            raise Forged("a body has an unexpected format")
         if length == 0:
             self._verify(b"", signature)
             self.ended = True

@@ -25,11 +25,13 @@ from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 NO_FILES = "cluster.tls.log: needs a certificate; set cluster.tls.certificate and cluster.tls.key"
 ENCRYPTED_DSN = re.compile(r"[?&]sslmode=(require|verify-ca|verify-full)(&|$)")
 PLAIN_LOG = (
-    "does not cover the log, so keys, small objects and the log's password cross the network in plain text"
+    "does not cover the log, so object keys, small objects and the log's password cross the network in plain "
+    "text"
 )
 SWITCH = (
-    "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the password "
-    "of the log derives from it. Then start all nodes. A node refuses a certificate that the log cannot use."
+    "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the log's "
+    "password is derived from it. Then start all nodes. A node refuses a certificate that the log cannot "
+    "use."
 )
 
 
@@ -59,7 +61,10 @@ def tls_warnings(cluster: ClusterSettings) -> Sequence[str]:
     """The warnings of ``serve`` and ``config check``."""
     if not _is_log_exposed(cluster):
         return ()
-    return (f"cluster.tls: {PLAIN_LOG}; on all nodes at once, set cluster.tls.log and a new cluster.secret",)
+    return (
+        f"cluster.tls: {PLAIN_LOG}; on all nodes at the same time, set cluster.tls.log and a new "
+        "cluster.secret",
+    )
 
 
 def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
@@ -126,7 +131,7 @@ def _log_tls_problems(services: Services) -> Iterator[Problem]:
         yield Problem(
             kind="log-tls-differs",
             severity="critical",
-            text=f"This node {own} `cluster.tls.log`, and the log servers at {', '.join(servers)} {other}. "
+            text=f"This node {own} `cluster.tls.log`, but the log servers at {', '.join(servers)} {other}. "
             "It cannot share the log with them.",
             remedy=SWITCH,
         )
@@ -134,8 +139,8 @@ def _log_tls_problems(services: Services) -> Iterator[Problem]:
         yield Problem(
             kind="log-name-unknown",
             severity="critical",
-            text=f"This node cannot resolve {', '.join(names)}. The certificates of other nodes have only "
-            "these names for them, so the log server of this node cannot connect to theirs.",
-            remedy="Add the names to DNS or to the hosts file of each node. Or add the addresses of the "
-            "nodes to the certificates, and restart the nodes.",
+            text=f"This node cannot resolve {', '.join(names)}. The other nodes' certificates identify them "
+            "only by these names, so this node's log server cannot connect to theirs.",
+            remedy="Add the names to DNS or to each node's hosts file. Alternatively, add the nodes' "
+            "addresses to the certificates and restart the nodes.",
         )

@@ -21,8 +21,8 @@ from bleepstore_minio_compat.admin.policies.call_permissions import with_admin_p
 
 PREFIX = "/minio/admin/v3/"
 BUCKET_IN_THE_WAY = (
-    "The paths of the admin API are keys of the bucket named minio. Delete that bucket, or manage users with "
-    "`bleepstore user` or `aws iam`."
+    "The admin API paths conflict with object keys in the bucket named minio. Delete that bucket, or manage "
+    "users with `bleepstore user` or `aws iam`."
 )
 CALLS: tuple[AdminCall, ...] = (
     *user_calls.CALLS,
@@ -63,7 +63,9 @@ class MinioAdminApi(SignedApi):
     async def _answer(self, call: AdminCall, x: Exchange) -> Reply:
         # Programs presign URLs for keys that their users choose, and Version 2 does not sign the query.
         if x.identity.anonymous or not x.headers.get("authorization", "").startswith("AWS4-HMAC-SHA256"):
-            raise MinioError("AccessDenied", "Sign the request by Signature Version 4, in its headers.")
+            raise MinioError(
+                "AccessDenied", "Sign the request with Signature Version 4 in the Authorization header."
+            )
         if await x.services.metadata.bucket("minio") is not None:
             raise MinioError("InvalidRequest", BUCKET_IN_THE_WAY)
         request = Request(x, self._derivation)
@@ -88,7 +90,7 @@ async def _run(call: AdminCall, request: Request, iam: Iam) -> Any:
 
 _REMEDIES = {
     "trace|top/": "Use `bleepstore trace` or `bleepstore admin requests`.",
-    "log": "Read the server's standard error, and set its level with `bleepstore admin log-level`.",
+    "log": "Read the server's standard error, and set the log level with `bleepstore admin log-level`.",
     ".*-bucket-quota": "Use `bleepstore admin quota`.",
     "accountinfo|storageinfo": "Use `bleepstore admin usage`.",
     # The body with the name of the subsystem is encrypted, and webhooks are the common case.
@@ -122,4 +124,4 @@ def _not_implemented(path: str) -> MinioError:
         return MinioError("XMinioAdminVersionMismatch")  # newer clients then repeat the call with v3
     remedies = (remedy for pattern, remedy in _REMEDIES.items() if re.match(pattern, name))
     remedy = next(remedies, "See `bleepstore admin --help`.")
-    return MinioError("NotImplemented", f"BleepStore does not have MinIO's admin call {name}. {remedy}")
+    return MinioError("NotImplemented", f"BleepStore does not support MinIO's admin call {name}. {remedy}")

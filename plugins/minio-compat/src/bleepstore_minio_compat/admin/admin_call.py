@@ -89,7 +89,9 @@ def member(content: Json, name: str, kind: type[T]) -> T:
     if value is None:
         return kind()
     if not isinstance(value, kind):
-        raise MinioError("XMinioAdminConfigBadJSON", f"The member {name} of the body has the wrong type.")
+        raise MinioError(
+            "XMinioAdminConfigBadJSON", f"The field {name} in the request body has the wrong type."
+        )
     return value
 
 

@@ -22,16 +22,14 @@ _STATUSES = {"enabled": True, "on": True, "disabled": False, "off": False}
 def check_name(name: str, kind: str, code: str) -> None:
     """Check that a new user or group can have this name. Raises MinioError ``code``."""
     if not _NAME.fullmatch(name):
-        text = f"The {kind} name {name[:128]!r} must have 1 to 128 letters, digits or characters of _+=.@-."
+        text = f"The {kind} name {name[:128]!r} must consist of 1 to 128 letters, digits or any of _+=.@-."
         raise MinioError(code, text)
 
 
 def check_case(name: str, stored: str, kind: str) -> None:
     """Refuse with MinioError if a new name differs only in case from an existing one."""
     if name != stored:
-        text = (
-            f"The {kind} {stored} exists, and names that differ only in case are the same. Use another name."
-        )
+        text = f"The {kind} {stored} already exists, and names are case-insensitive. Use another name."
         raise MinioError("XMinioAdminInvalidArgument", text)
 
 

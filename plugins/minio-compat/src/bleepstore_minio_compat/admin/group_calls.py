@@ -20,7 +20,9 @@ async def update_group_members(request: Request, iam: Iam) -> None:
     group = member(content, "group", str)
     members = member(content, "members", list)
     if len(members) > MAX_MEMBERS or not all(isinstance(name, str) for name in members):
-        raise MinioError("XMinioAdminInvalidArgument", f"The members must be at most {MAX_MEMBERS} names.")
+        raise MinioError(
+            "XMinioAdminInvalidArgument", f"members must be a list of at most {MAX_MEMBERS} names."
+        )
     check_name(group, "group", "XMinioAdminInvalidArgument")
     removes = member(content, "isRemove", bool)
     if removes and not members:

@@ -22,7 +22,7 @@ class MinioError(S3Error):
         "XMinioAdminNoSuchGroup": (404, "The specified group does not exist."),
         "XMinioAdminNoSuchPolicy": (404, "The canned policy does not exist."),
         "XMinioAdminNoSuchUser": (404, "The specified user does not exist."),
-        "XMinioAdminVersionMismatch": (426, "The server has version 3 of the admin API."),
+        "XMinioAdminVersionMismatch": (426, "The server supports version 3 of the admin API."),
         "XMinioIAMActionNotAllowed": (403, "The specified IAM action is not allowed."),
         "XMinioIAMPolicyInUse": (400, "The policy cannot be removed, as it is in use."),
         "XMinioIAMServiceAccountNotAllowed": (400, "The specified service account action is not allowed."),

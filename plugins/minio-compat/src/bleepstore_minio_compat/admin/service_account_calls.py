@@ -114,7 +114,7 @@ async def _add_again(iam: Iam, parameters: dict[str, str]) -> Json:
 
 
 def _taken(access_key: str) -> MinioError:
-    text = f"The access key {access_key} is already taken, by another user or with another secret key."
+    text = f"The access key {access_key} is already taken by another user or with a different secret key."
     return MinioError("XMinioIAMServiceAccountNotAllowed", text)
 
 

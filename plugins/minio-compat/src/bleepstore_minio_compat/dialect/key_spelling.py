@@ -13,5 +13,5 @@ def stored_key(spelled: str) -> str:
 def check_new_key(key: str) -> None:
     """Refuse a key that is not the shortest form of its path, as MinIO does, which stores keys as paths."""
     if "//" in key or any(name.strip() in (".", "..") for name in key.split("/")):
-        message = "As at MinIO, a new key must not contain '//', or '.' or '..' between its slashes."
+        message = "As in MinIO, a new object key must not contain '//', or '.' or '..' between its slashes."
         raise invalid_argument(message, "key", key)

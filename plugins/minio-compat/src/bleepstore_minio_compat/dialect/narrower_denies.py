@@ -53,7 +53,7 @@ def narrower_denies(policy: Any) -> Iterator[NarrowerDeny]:
             listed = ", ".join(_texts(statement.get(actions)))[:200] if is_deny else ""
             text = f"{name} {f'of {listed} ' if listed else ''}does not {'cover' if is_deny else 'exclude'}"
             kept = {element: values for element, values in additions.items() if values}
-            yield NarrowerDeny(number, f"{text} {', '.join(missing)[:500]} by AWS's rules", kept)
+            yield NarrowerDeny(number, f"{text} {', '.join(missing)[:500]} under AWS's rules", kept)
         if keys := _other_conditions(statement.get("Condition"), is_deny=is_deny):
             text = (
                 f"{name} has a condition on {', '.join(keys)[:200]}, which AWS's rules evaluate differently"

@@ -7,10 +7,10 @@ import logging
 from bleepstore.exchange import Services
 
 AWS_RULES = (
-    "this store has AWS's rules, not MinIO's: `x-amz-acl: public-read` publishes an upload, a deny of "
-    "s3:GetObject does not cover versions, BUCKET/* does not cover the bucket, and the key /a is not a. "
-    "For MinIO's rules, set server.dialect: minio (BLEEPSTORE_SERVER_DIALECT=minio); "
-    "see docs/from-minio/rules.md"
+    "this store follows AWS's rules, not MinIO's: `x-amz-acl: public-read` makes an upload public, denying "
+    "s3:GetObject does not cover versions, BUCKET/* does not cover the bucket, and the key /a is not a. For "
+    "MinIO's rules, set server.dialect: minio (BLEEPSTORE_SERVER_DIALECT=minio); see "
+    "docs/from-minio/rules.md"
 )
 
 log = logging.getLogger("bleepstore")

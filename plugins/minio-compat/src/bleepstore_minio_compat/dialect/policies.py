@@ -47,7 +47,7 @@ _ANYONE = re.compile(r"[*?]*")
 def policy_statements(policy: dict[str, Any], *, of_bucket: bool) -> list[list[Statement]]:
     """Translate MinIO's statements for IAM. See :meth:`bleepstore.dialects.Dialect.policy_statements`."""
     if is_nested_too_deeply(policy):
-        raise malformed("The policy has too many levels of lists and objects")
+        raise malformed("The policy is nested too deeply")
     root = elements_of(policy, ("Version", "Id", "Statement"), "A policy")
     if root.get("Version", _VERSIONS[0]) not in _VERSIONS:
         raise malformed("The policy must contain a valid version string")

@@ -127,7 +127,7 @@ def _actions(elements: Mapping[str, Any], name: str) -> list[str]:
         if not _ACTION.fullmatch(action):
             raise malformed(f"MinIO has no action {action[:128]}; use s3: or admin: actions, or the IAM API")
         if service == "admin" and rest != "*" and not rest.isalnum():
-            raise malformed(f"MinIO has no action {action[:128]}; name each admin: action, or write admin:*")
+            raise malformed(f"MinIO has no action {action[:128]}; list each admin: action, or write admin:*")
     return actions
 
 

@@ -38,8 +38,8 @@ def to_iam(document: str | bytes) -> str:
     translated = _translated(original)
     if (size := _size(_compact(translated))) > _MAX_STORED:
         raise malformed(
-            f"The policy has {size} characters without white space, and the limit is {_MAX_STORED}; "
-            "split it into several policies"
+            f"The policy has {size} characters excluding whitespace, but the limit is {_MAX_STORED}; split "
+            "it into several policies"
         )
     if translated == original:
         return _compact(translated)
@@ -82,7 +82,7 @@ def _check_size(size: int) -> None:
 
 def _check_depth(value: Any) -> None:
     if is_nested_too_deeply(value):
-        raise malformed("The policy has too many levels of lists and objects")
+        raise malformed("The policy is nested too deeply")
 
 
 def _translated(original: Any) -> dict[str, Any]:

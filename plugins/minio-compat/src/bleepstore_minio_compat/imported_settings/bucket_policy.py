@@ -60,8 +60,8 @@ def _keep_anonymous(statements: list[dict[str, Any]]) -> Iterator[str]:
         else:
             statement.clear()
             yield (
-                f"statement {number} for {', '.join(names)[:200]} is left out, because MinIO applies bucket "
-                "policies only to anonymous requests: give users their rights in their own policies"
+                f"statement {number} for {', '.join(names)[:200]} is omitted because MinIO applies bucket "
+                "policies only to anonymous requests: grant users their permissions in their own policies"
             )
 
 

@@ -18,8 +18,8 @@ _EDITS = {
     "notification": xml_settings.notification,
 }
 REPLICATION = (
-    "MinIO's targets are not imported: add them to replication.targets, and write the rules again as in "
-    "docs/from-minio/move-the-data.md"
+    "MinIO's targets are not imported: add them to replication.targets, and recreate the rules as described "
+    "in docs/from-minio/move-the-data.md"
 )
 
 

@@ -17,8 +17,8 @@ def versioning(root: Element) -> Iterator[str]:
     excluded += ["folders" for one in _take(root, "ExcludeFolders") if one.text == "true"]
     if excluded:
         yield (
-            f"keys that MinIO excludes also get versions here ({', '.join(excluded)[:500]}): add a lifecycle "
-            "rule that expires their older versions"
+            f"keys that MinIO excludes from versioning are versioned here ({', '.join(excluded)[:500]}): add "
+            "a lifecycle rule that expires their older versions"
         )
 
 
@@ -56,22 +56,22 @@ def _remove_actions(rule: Element) -> Iterator[str]:
     """Remove the actions that are not supported, and yield notes. The rule then deletes less."""
     for transition in _take(rule, "Transition") + _take(rule, "NoncurrentVersionTransition"):
         tier = transition.findtext("StorageClass", "")[:80]
-        yield f"{transition.tag} to {tier} is left out, because this server has no remote tiers"
+        yield f"{transition.tag} to {tier} is omitted, because this server has no remote tiers"
     if _take(rule, "DelMarkerExpiration"):
-        yield "DelMarkerExpiration is left out: add NoncurrentVersionExpiration and ExpiredObjectDeleteMarker"
+        yield "DelMarkerExpiration is omitted: add NoncurrentVersionExpiration and ExpiredObjectDeleteMarker"
     for expiration in rule.findall("Expiration"):
         if any(one.text == "true" for one in _take(expiration, "ExpiredObjectAllVersions")):
-            yield "ExpiredObjectAllVersions is left out, so versions stay: add NoncurrentVersionExpiration"
+            yield "ExpiredObjectAllVersions is omitted, so versions are kept: add NoncurrentVersionExpiration"
         conditions = {one.tag for one in rule.iterfind("Filter//*")} - {"And", "Prefix"}
         if conditions and expiration.findtext("ExpiredObjectDeleteMarker") == "true":
             rule.remove(expiration)
-            yield "ExpiredObjectDeleteMarker is left out: it needs a rule without tags and sizes"
+            yield "ExpiredObjectDeleteMarker is omitted: it needs a rule without tag or size filters"
     for expiration in rule.findall("NoncurrentVersionExpiration"):
         newer = expiration.findtext("NewerNoncurrentVersions", "")[:20]
         if newer.isdecimal() and int(newer) > MAX_NEWER_VERSIONS:
             rule.remove(expiration)
             yield (
-                f"NoncurrentVersionExpiration is left out: it keeps {newer} versions, and the maximum is "
+                f"NoncurrentVersionExpiration is omitted: it keeps {newer} versions, and the maximum is "
                 f"{MAX_NEWER_VERSIONS}"
             )
 
@@ -86,10 +86,13 @@ def notification(root: Element) -> Iterator[str]:
             text = value.text.rstrip("*") if name == "prefix" else value.text.lstrip("*")
             value.text = text.replace("%", "%25").replace("+", "%2B")  # S3 decodes it, and MinIO does not
             if "*" in text or "?" in text:
-                yield f"the {name} {text[:255]} has no wildcards here: write a rule for each {name}"
+                yield (
+                    f"wildcards in the {name} {text[:255]} are not supported here: write a rule for each "
+                    f"{name}"
+                )
         reads = [one for one in rule.findall("Event") if (one.text or "").startswith("s3:ObjectAccessed:")]
         if reads:
-            yield "events for reads (s3:ObjectAccessed) are not sent: use the access log to see reads"
+            yield "read events (s3:ObjectAccessed) are not sent: use the access log to see reads"
             if len(reads) == len(rule.findall("Event")):
                 root.remove(rule)
 

@@ -96,7 +96,7 @@ def _filter(name: str, values: list[str]) -> str:
     if len(values) > 1:
         raise S3Error("InvalidArgument", f"Cannot specify more than one {name} rule in a filter.")
     if len(values[0].encode()) > MAX_FILTER_BYTES:
-        raise S3Error("InvalidArgument", f"The {name} must have at most {MAX_FILTER_BYTES} bytes.")
+        raise S3Error("InvalidArgument", f"The {name} must be at most {MAX_FILTER_BYTES} bytes.")
     return values[0]
 
 

@@ -19,11 +19,11 @@ def set_alias(invocation: Invocation, output: Output) -> None:
     name, url, access_key, secret_key, *_ = [*invocation.arguments, "", ""]
     name, options = name.removesuffix("/"), invocation.options
     if not NAME.fullmatch(name):
-        raise Failure("Invalid alias.", "Expected a letter, and then letters, digits, '-' and '_'.")
+        raise Failure("Invalid alias.", "Expected a letter followed by letters, digits, '-' and '_'.")
     if not URL.fullmatch(url):
         raise Failure("Invalid URL.", "Expected scheme://host[:port] with the scheme http or https.")
     if access_key and not secret_key:
-        raise Failure("Invalid secret key.", "Give it after the access key: a prompt is not built.")
+        raise Failure("Invalid secret key.", "Pass it after the access key: prompting is not supported.")
     for option, (meaning, *values) in BUILT_VALUES.items():
         if options.get(option, values[0]).lower() not in values:
             output.note(f"The option --{option} is ignored: requests always use {meaning}.")

@@ -57,7 +57,7 @@ class Aliases:
             str(entry.get(field) or "") for field in ("url", "accessKey", "secretKey", "sessionToken")
         )
         if not URL.fullmatch(url):
-            raise Failure(f"Invalid URL of `{name}` in {self._file}.", "Expected scheme://host[:port].")
+            raise Failure(f"Invalid URL for `{name}` in {self._file}.", "Expected scheme://host[:port].")
         return Alias(url, access_key, Secret(secret_key), Secret(token) if token else None)
 
     def set(self, name: str, alias: Alias) -> None:
@@ -91,7 +91,9 @@ class Aliases:
         except OSError as error:
             raise Failure(f"Unable to read {path}.", f"{error.strerror}.") from None
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
-            raise Failure(f"Unable to read {path}.", "It is not a configuration of mc: remove it.") from None
+            raise Failure(
+                f"Unable to read {path}.", "It is not an mc configuration file: remove it."
+            ) from None
         return document
 
 

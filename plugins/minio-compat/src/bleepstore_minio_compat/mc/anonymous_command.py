@@ -23,12 +23,12 @@ def set_anonymous(invocation: Invocation, output: Output) -> None:
         )
     failure = f"Unable to set anonymous `{given}` for `{argument}`."
     if (target := find_target(argument, invocation.options)) is None:
-        raise Failure(failure, "It begins with no alias: use 'mc alias set' first.")
+        raise Failure(failure, "It does not start with an alias: use 'mc alias set' first.")
     if not target.bucket:
         raise Failure(failure, "Bucket name cannot be empty.")
     # In MinIO's image `local` has no keys, so this command has never published the bucket.
     if target.is_own_server and permission != "private" and not replaces_bitnami():
-        raise Failure(failure, "Access Denied. Give the alias its keys with 'mc alias set'.")
+        raise Failure(failure, "Access Denied. Set the alias's credentials with 'mc alias set'.")
     target.call(partial(_change_policy, target, permission, argument, output), failure)
 
 

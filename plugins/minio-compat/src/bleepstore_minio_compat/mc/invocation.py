@@ -40,8 +40,8 @@ SHORT_OPTIONS = {
     "r": "recursive",
 }
 NOT_MINIO = (
-    "This is not MinIO's client but a part of the BleepStore image. Run the real mc in a container of its "
-    "own, or use 'bleepstore --help'; see docs/from-minio/compose.md#commands-in-the-container"
+    "This mc is part of the BleepStore image and is not MinIO's client. Run the real mc in its own "
+    "container, or use 'bleepstore --help'; see docs/from-minio/compose.md#commands-in-the-container"
 )
 _WITH_VALUE = ("config-dir", "api", "path", "region")
 _TRUE = ("1", "t", "true")
@@ -78,11 +78,11 @@ def parse(words: Sequence[str], environ: Mapping[str, str]) -> Invocation:
     if name is None:
         is_group = any(known.startswith(f"{''.join(arguments[:1])} ") for known in COMMANDS)
         unknown = " ".join(["mc", *arguments[: 2 if is_group else 1]])
-        raise Failure(f"`{unknown}` is not built, only {', '.join(COMMANDS)}.", NOT_MINIO)
+        raise Failure(f"`{unknown}` is not supported. Available commands: {', '.join(COMMANDS)}.", NOT_MINIO)
     command, arguments = COMMANDS[name], arguments[name.count(" ") + 1 :]
     built = f"{command.options} {GLOBAL_OPTIONS}".replace("=", "").split()
     if refused := [spelling for option, spelling in spellings.items() if option not in built]:
-        raise Failure(f"The option {refused[0]} of `mc {name}` is not built.", NOT_MINIO)
+        raise Failure(f"The option {refused[0]} of `mc {name}` is not supported.", NOT_MINIO)
     expected = command.arguments.split()
     is_too_long = len(arguments) > len(expected) and "..." not in command.arguments
     if is_too_long or len(arguments) < len(expected) - command.arguments.count("["):
@@ -120,5 +120,5 @@ def _split(
             elif not has_value or value.lower() in _TRUE:
                 options[name] = ""
             else:
-                raise Failure(f"The option {spelling} with a value is not built.", NOT_MINIO)
+                raise Failure(f"The option {spelling} with a value is not supported.", NOT_MINIO)
     return arguments, options, spellings

@@ -24,10 +24,15 @@ def list_targets(invocation: Invocation, output: Output) -> None:
             if target := find_target(argument, invocation.options):
                 target.call(partial(_list_server, target, output), FAILURE)
             elif "recursive" in invocation.options:
-                raise Failure(FAILURE, f"`{argument}` begins with no alias, and --recursive needs one.")
+                raise Failure(
+                    FAILURE, f"`{argument}` does not start with an alias, and --recursive needs one."
+                )
             else:
                 _list_directory(argument, output)
-                output.note(f"`{argument}` begins with no alias, so it is a path of this container.")
+                output.note(
+                    f"`{argument}` does not start with an alias, so it is treated as a path in this "
+                    "container."
+                )
         except Failure as failure:
             output.error(failure)
 
@@ -43,7 +48,8 @@ def _list_directory(argument: str, output: Output) -> None:
         entries = [(path.name + "/" * path.is_dir(), path.lstat()) for path in paths]
     except OSError as error:
         raise Failure(
-            FAILURE, f"`{argument}` begins with no alias, and as a path: {error.strerror}."
+            FAILURE,
+            f"`{argument}` does not start with an alias, and cannot be listed as a path: {error.strerror}.",
         ) from None
     for name, status in entries:
         modified = datetime.fromtimestamp(status.st_mtime, UTC)

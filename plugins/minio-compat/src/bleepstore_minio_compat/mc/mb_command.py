@@ -25,7 +25,10 @@ def make_buckets(invocation: Invocation, output: Output) -> None:
         try:
             if (target := find_target(argument, options)) is None:
                 _make_directory(argument, options, failure)
-                output.note(f"`{argument}` begins with no alias, so it is a directory of this container.")
+                output.note(
+                    f"`{argument}` does not start with an alias, so it is treated as a directory in this "
+                    "container."
+                )
             elif not target.bucket:
                 raise Failure(failure, "Bucket name cannot be empty.")
             else:
@@ -42,11 +45,15 @@ def _make_directory(path: str, options: Mapping[str, str], failure: str) -> None
     Setups run ``cd /data && mc mb uploads``, and the server makes the empty folder a bucket.
     """
     if refused := [name for name in ("with-lock", "with-versioning", "region") if name in options]:
-        raise Failure(failure, f"It begins with no alias, and a directory cannot have --{refused[0]}.")
+        raise Failure(
+            failure, f"It does not start with an alias, and a directory does not support --{refused[0]}."
+        )
     try:
         Path(path).mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise Failure(failure, f"It begins with no alias, and mkdir failed: {error.strerror}.") from None
+        raise Failure(
+            failure, f"It does not start with an alias, and mkdir failed: {error.strerror}."
+        ) from None
 
 
 async def _make_bucket(target: Target, client: Client) -> None:

@@ -85,6 +85,9 @@ def find_target(argument: str, options: Mapping[str, str]) -> Target | None:
     from bleepstore.serving import running_server
 
     if (server := running_server()) is None:
-        cause = f"No `minio server` of this user runs here. Start it, or use 'mc alias set {LOCAL} URL KEYS'."
-        raise Failure(f"Unable to find the server of the alias `{LOCAL}`.", cause)
+        cause = (
+            f"No `minio server` is running here as this user. Start it, or use 'mc alias set {LOCAL} URL "
+            "KEYS'."
+        )
+        raise Failure(f"Unable to find the server for the alias `{LOCAL}`.", cause)
     return Target(Alias(*server), options, bucket, prefix, is_own_server=True)

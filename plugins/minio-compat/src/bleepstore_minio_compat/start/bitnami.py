@@ -47,7 +47,7 @@ class Bitnami:
     def _read_addresses(self) -> None:
         if self._environ.get(DISTRIBUTED, "").lower() in ("yes", "true", "1"):
             raise CommandFailed(
-                f"{DISTRIBUTED}: drives on hosts are not supported: run one server, or configure a cluster; "
+                f"{DISTRIBUTED}: remote drives are not supported: run one server, or configure a cluster; "
                 f"see {PAGE}#several-drives-or-hosts"
             )
         if self._environ.get(API_PORT):

@@ -90,12 +90,12 @@ class BucketFolders:
     def record(self) -> None:
         """Log the folders that are left out, and remember that all have been seen."""
         if self._invalid:
-            log.warning("these folders do not have valid names of buckets: %s", ", ".join(self._invalid))
+            log.warning("these folder names are not valid bucket names: %s", ", ".join(self._invalid))
         if self._with_files:
             directory = shlex.quote(str(self._directory))
             log.warning(
-                "these folders are not served, because they have files: %s; to copy them into buckets, move "
-                "them to another directory FILES, stop the server and run `bleepstore import %s FILES`; "
+                "these folders are not served because they contain files: %s; to copy them into buckets, "
+                "move them to another directory FILES, stop the server and run `bleepstore import %s FILES`; "
                 "or serve them there as they are: `bleepstore serve NEW --files FILES`",
                 ", ".join(self._with_files),
                 directory,

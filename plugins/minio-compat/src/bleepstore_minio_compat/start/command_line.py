@@ -21,13 +21,13 @@ OPTIONS = {
     "console-address": ("[HOST]:PORT", "address of the console (default: port 9001)"),
     "certs-dir": ("DIR", "directory with public.crt and private.key for HTTPS (default: ~/.minio/certs)"),
     "config-dir": ("DIR", "the same as --certs-dir DIR/certs"),
-    "config": ("FILE", "configuration file of BleepStore"),
+    "config": ("FILE", "BleepStore configuration file"),
 }
 """Options with a value: its form, and the help."""
 SWITCHES = {
-    "quiet": "print no banner",
+    "quiet": "do not print the startup banner",
     "json": "write the log as JSON, one object per line",
-    "bitnami": "read ports and policies of buckets from the variables of Bitnami's image",
+    "bitnami": "read ports and bucket policies from the Bitnami image's environment variables",
 }
 IGNORED_OPTIONS = frozenset(
     {"ftp", "sftp", "interface", "listeners", "memlimit", "crossdomain-xml", "dns-cache-ttl"}
@@ -84,18 +84,18 @@ def only_drive(drives: Sequence[str], source: str) -> str:
     if any("://" in drive for drive in drives):
         raise CommandFailed(
             system.not_on_windows("clusters")
-            or f"{source}: drives on hosts are not supported: give one local directory, or configure a "
+            or f"{source}: remote drives are not supported: specify one local directory, or configure a "
             f"cluster; see {PAGE}#several-drives-or-hosts"
         )
     if len(drives) > 1 or any(re.search(r"\{\w+\.\.\.?\w+\}", drive) for drive in drives):
         raise CommandFailed(
             system.not_on_windows("stores with several disks")
-            or f"{source}: several drives are not supported: give one directory, and add the others with "
-            "`bleepstore disks add DIR DISK`, which adds space but no redundancy; "
-            f"see {PAGE}#several-drives-or-hosts"
+            or f"{source}: multiple drives are not supported: specify one directory, and add the others with "
+            "`bleepstore disks add DIR DISK`, which adds space but no redundancy; see "
+            f"{PAGE}#several-drives-or-hosts"
         )
     if not drives or not drives[0]:
-        raise CommandFailed("name the data directory: bleepstore server DIR")
+        raise CommandFailed("specify the data directory: bleepstore server DIR")
     return drives[0]
 
 

@@ -32,7 +32,7 @@ async def watch(directory: str, services: Services) -> None:
             for name in names:
                 await _create(services, name)
         except MetadataFull:
-            log.warning("the disk is full: new folders do not become buckets; free space and restart")
+            log.warning("the disk is full: new folders do not become buckets; free up space and restart")
             return
         await asyncio.to_thread(folders.record)
         if monotonic() > end:

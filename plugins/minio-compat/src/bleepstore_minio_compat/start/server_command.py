@@ -39,13 +39,13 @@ log = logging.getLogger("bleepstore")
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "words", nargs="*", metavar="DIR", help="data directory (one; default: data_dir of the configuration)"
+        "words", nargs="*", metavar="DIR", help="a single data directory (default: the data_dir setting)"
     )
     for name, (metavar, text) in OPTIONS.items():
         parser.add_argument(f"--{name}", metavar=metavar, help=text)
     for name, text in SWITCHES.items():
         parser.add_argument(f"--{name}", action="store_true", help=text)
-    parser.epilog = f"Other options of `minio server` are accepted and ignored. See {PAGE}."
+    parser.epilog = f"Other `minio server` options are accepted and ignored. See {PAGE}."
     # The options above are for help and completion. No argument begins with this character, so all of them
     # arrive in ``words``.
     parser.prefix_chars = "\0"
@@ -132,11 +132,11 @@ class Server(Launcher):
             self._use(settings.data_dir or Path(only_drive((), "DIR")))  # without both, it raises
         if "auth.access_key" not in settings.sources:
             missing = "".join(
-                f"; the file of {name} is missing or empty" for name in self._variables.without_file
+                f"; the file for {name} is missing or empty" for name in self._variables.without_file
             )
             raise ConfigError(
-                f"no keys are configured: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD{missing}; "
-                f"see {PAGE}#keys"
+                f"no credentials are configured: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD{missing}; see "
+                f"{PAGE}#keys"
             )
         if settings.server.tls.certificate is None and certificates.named_directory(self._options) is None:
             certificates.check_readable_mount()
@@ -160,7 +160,7 @@ class Server(Launcher):
     def starting(self, settings: Settings) -> None:
         unread = (name for name in self._variables.ignored() if name not in self._bitnami.read)
         if ignored := [*self._command_line.ignored, *unread]:
-            log.warning("ignored, because they have no meaning here: %s; see %s", ", ".join(ignored), PAGE)
+            log.warning("ignored, because they have no effect here: %s; see %s", ", ".join(ignored), PAGE)
         for warning in self._bitnami.warnings:
             log.warning("%s", warning)
         for name in self._variables.without_file:
@@ -169,10 +169,12 @@ class Server(Launcher):
         if directory is not None and settings.server.tls.certificate is None:
             log.warning("%s has no public.crt and private.key: the server uses HTTP, not HTTPS", directory)
         if settings.auth.secret_key.matches("minioadmin"):
-            log.warning("the secret key is the public default of MinIO: set your own MINIO_ROOT_PASSWORD")
+            log.warning("the secret key is MinIO's well-known default: set your own MINIO_ROOT_PASSWORD")
         if settings.sources.get("auth.key_file") == SOURCE:
             advice = _key_file_advice(settings)
-            log.info("the key file of users is %s, in the data directory; %s", settings.auth.key_file, advice)
+            log.info(
+                "the key file for users is %s, in the data directory; %s", settings.auth.key_file, advice
+            )
         self._folders.starting()
         _take_over(self._directory / DATABASE)
 
@@ -232,8 +234,8 @@ def _take_over(database: Path) -> None:
         for path in (database, lock_path(database)):
             os.chown(path, 0, -1, follow_symlinks=False)
         log.warning(
-            "this store belonged to the user %d and now belongs to root; to return to the default image, "
-            "first run `chown -R %d:%d %s`",
+            "this store belonged to user %d and now belongs to root; to return to the default image, first "
+            "run `chown -R %d:%d %s`",
             *(_DEFAULT_USER,) * 3,
             shlex.quote(str(database.parent)),
         )

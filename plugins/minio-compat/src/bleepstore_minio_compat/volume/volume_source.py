@@ -61,7 +61,7 @@ class VolumeSource(ImportSource):
         self.has_identities = IdentityFiles(volume).exist()
         with suppress(UnreadableError):
             if volume.unfinished_uploads():
-                self.omitted = {"unfinished uploads": "their clients must start them again"}
+                self.omitted = {"unfinished uploads": "their clients must restart them"}
 
     def buckets(self) -> Iterator[SourceBucket]:
         try:
@@ -83,12 +83,15 @@ class VolumeSource(ImportSource):
     def activity(self) -> str:
         root = self._volume.root
         if (process := running_server(root)) is not None:
-            return f"MinIO still runs on it (process {process}): stop it, and import again with --overwrite"
+            return (
+                f"MinIO is still running on it (process {process}): stop it, and import again with "
+                "--overwrite"
+            )
         for name in sorted(self._watched):
             if path := changed_path(root / name, self._opened):
                 return (
-                    f"{path.relative_to(root)} changed during the import, so MinIO or another program still "
-                    "writes to the volume: stop it, and import again with --overwrite"
+                    f"{path.relative_to(root)} changed during the import, so MinIO or another program is "
+                    "still writing to the volume: stop it, and import again with --overwrite"
                 )
         return ""
 
@@ -113,7 +116,7 @@ class VolumeSource(ImportSource):
         omitted = {"replication targets": "add them to replication.targets"} if has_only_targets else {}
         try:
             max_bytes, other_limits = _quota(settings.pop("quota", b"{}"))
-            omitted |= dict.fromkeys(other_limits, "this server has only quotas that refuse writes")
+            omitted |= dict.fromkeys(other_limits, "this server supports only quotas that refuse writes")
         except (ValueError, RecursionError):
             problem = problem or Problem(Reason.UNKNOWN_FORMAT, "the quota is not a number of bytes")
         return SourceBucket(

@@ -64,7 +64,7 @@ def _is_star(items: list[Item], alias: str | None) -> bool:
             continue
         if len(items) > 1:
             code = "ParseAsteriskIsNotAloneInSelectList"
-            raise QueryError(code, "No other expression is allowed next to the *", expression.position)
+            raise QueryError(code, "No other expression is allowed alongside *", expression.position)
         if len(path) == 2 and path[0].text.lower() not in ((alias or "").lower(), "s3object"):
             raise QueryError("InvalidTableAlias", f"Unknown table {path[0].text[:40]!r}", expression.position)
         return True

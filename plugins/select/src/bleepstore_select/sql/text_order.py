@@ -53,8 +53,8 @@ def equality_note(column: Node, sample: Sequence[str], literals: Sequence[Node])
     padded = next((value for value in sample if value not in texts and value.strip(" ") in texts), None)
     if padded is not None:
         return (
-            f"The column {name} has spaces around values, such as {padded[:40]!r}, which were compared. "
-            f"To ignore them, write TRIM({name})."
+            f"The column {name} has spaces around values, such as {padded[:40]!r}, which were included in "
+            f"the comparison. To ignore them, write TRIM({name})."
         )
     if all(literal.kind != "number" for literal in literals):
         return None
@@ -63,7 +63,10 @@ def equality_note(column: Node, sample: Sequence[str], literals: Sequence[Node])
     if other is None:
         return None
     advice = cast_cause(other) or f" To compare numbers, write CAST({name} AS DECIMAL)."
-    return f"The column {name} was compared as text, so {other[:40]!r} is not equal to its number.{advice}"
+    return (
+        f"The column {name} was compared as text, so {other[:40]!r} is not equal to its numeric "
+        f"value.{advice}"
+    )
 
 
 def cast_cause(value: str) -> str:

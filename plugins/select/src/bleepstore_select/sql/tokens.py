@@ -45,7 +45,7 @@ def _tokens(expression: str) -> Iterator[Token]:
         match = _TOKEN.match(expression, offset)
         if match is None:
             if expression[offset] in "'\"`":
-                raise QueryError("LexerInvalidLiteral", "No closing quote for the quote", position)
+                raise QueryError("LexerInvalidLiteral", "Unclosed quote", position)
             raise QueryError("LexerInvalidChar", f"Invalid character {expression[offset]!r}", position)
         kind = match.lastgroup or ""
         text = match[0]

@@ -62,7 +62,7 @@ class Translator:
             items.append((name if alias is None else alias, self._value(node)))
         self._aggregate_allowed = False
         if self.aggregates and self._plain_column is not None:
-            message = "Next to aggregates, a column is allowed only inside an aggregate"
+            message = "In a query with aggregates, a column is allowed only inside an aggregate"
             raise QueryError("UnsupportedSqlStructure", message, self._plain_column.position)
         return items
 
@@ -151,7 +151,7 @@ class Translator:
         start = self._value(array._replace(path=array.path[:end]))
         steps = array.path[end:] or (Step("[*]"),)
         if start.type != "json":
-            message = "IN needs a list in parentheses, or an array of a JSON or Parquet object"
+            message = "IN needs a list in parentheses, or an array from a JSON or Parquet object"
             raise QueryError("InvalidDataType", message, array.position)
         kind = "OBJECT" if steps[0].kind == ".*" else "ARRAY"
         wildcard = f"'${steps[0].kind}'"

@@ -28,7 +28,7 @@ def configure(parser: ArgumentParser) -> None:
     """Add the options."""
     parser.description = (
         "Run the S3 conformance kit against a server and print a table of the results. Credentials and "
-        "region come from the options, else from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, else from "
+        "region come from the options, then from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, then from "
         "boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not "
         "run. The tests create their own buckets and delete them."
     )
@@ -39,7 +39,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--secret-key", metavar="SECRET")
     parser.add_argument("--profile", metavar="NAME", help="profile in the AWS configuration")
     parser.add_argument("--region", metavar="NAME", help="region of the server (default: us-east-1)")
-    text = "keys of a second account; without them, tests with two accounts are skipped"
+    text = "credentials for a second account; without them, tests with two accounts are skipped"
     parser.add_argument("--alt-access-key", metavar="KEY", help=text)
     parser.add_argument("--alt-secret-key", metavar="SECRET")
     parser.add_argument(
@@ -56,7 +56,7 @@ def configure(parser: ArgumentParser) -> None:
         type=seconds,
         default=120.0,
         metavar="DURATION",
-        help="timeout of one test: seconds, or a duration such as 5m (default: 120)",
+        help="timeout per test: seconds, or a duration such as 5m (default: 120)",
     )
     parser.add_argument(
         "--json",
@@ -81,7 +81,7 @@ def run(options: Namespace) -> int:
     if options.json and not options.json.parent.is_dir():
         raise CommandFailed(f"--json {options.json}: the folder {options.json.parent} does not exist")
     if not 0 < options.timeout < MONTH:
-        raise CommandFailed(f"--timeout {options.timeout:g}: must be more than 0, and less than a month")
+        raise CommandFailed(f"--timeout {options.timeout:g}: must be greater than 0 and less than a month")
     target = _target(options, os.environ)
     line = Line()
 
@@ -115,7 +115,7 @@ def _print_report(report: Report, file: Path | None) -> int:
 def _target(options: Namespace, environ: Mapping[str, str]) -> Target:
     url = options.endpoint or next((environ[name] for name in ENDPOINTS if environ.get(name)), None)
     if not url:
-        raise CommandFailed("no server is given: use --endpoint URL or set BLEEPSTORE_ENDPOINT")
+        raise CommandFailed("no server specified: use --endpoint URL or set BLEEPSTORE_ENDPOINT")
     if urlsplit(url).scheme not in ("http", "https") or not urlsplit(url).hostname:
         raise CommandFailed(f"--endpoint {url}: expected http://HOST:PORT or https://HOST")
     if options.ca_bundle:
@@ -155,11 +155,11 @@ def _first(options: Namespace, environ: Mapping[str, str], session: Any, url: st
     if urlsplit(url).hostname in LOOPBACK:
         return DOCUMENTED
     raise CommandFailed(
-        "no credentials are given: use --access-key and --secret-key, AWS_ACCESS_KEY_ID..., or --profile"
+        "no credentials found: use --access-key and --secret-key, AWS_ACCESS_KEY_ID..., or --profile"
     )
 
 
 def _pair(access: str | None, secret: str | None, *names: str) -> Account | None:
     if bool(access) != bool(secret):
-        raise CommandFailed(f"only one of {names[0]} and {names[1]} is given: give both")
+        raise CommandFailed(f"only one of {names[0]} and {names[1]} is set: provide both")
     return Account(access, secret) if access and secret else None

@@ -62,12 +62,12 @@ class KeyProviderKit:
     @pytest.fixture
     def keys(self) -> tuple[str, str]:
         """Return the names of two keys that exist. All tests may get the same keys."""
-        raise NotImplementedError("a class of the kit has a fixture named keys")
+        raise NotImplementedError("the test class must define a fixture named keys")
 
     @pytest.fixture
     def make_provider(self) -> ProviderFactory:
         """Return a function that makes a new provider for the same keys."""
-        raise NotImplementedError("a class of the kit has a fixture named make_provider")
+        raise NotImplementedError("the test class must define a fixture named make_provider")
 
     @pytest.fixture
     def outage(self) -> Outage:
@@ -104,7 +104,7 @@ class KeyProviderKit:
         async with asyncio.timeout(self.timeout):
             with pytest.raises(KeyUnavailable) as caught:
                 await call
-        assert len(str(caught.value).splitlines()) == 1, f"{caught.value!r} must be one line of the log"
+        assert len(str(caught.value).splitlines()) == 1, f"{caught.value!r} must fit on one log line"
         text = "".join(traceback.format_exception(caught.value, limit=0)) + repr(caught.value)
         hidden = (*self.secrets, base64.b64encode(_SECRET).decode(), _SECRET.hex(), repr(_SECRET))
         assert not [secret for secret in hidden if secret in text], "the error contains a secret"

@@ -76,6 +76,6 @@ class _KitPlugin:
                 kit = report.nodeid.partition("[")[0].rpartition("::")[0].rpartition("::")[2]
                 reasons[place[2].removeprefix("Skipped: ")].add(kit)
         if reasons:
-            terminalreporter.section("not tested by the kits of BleepStore", yellow=True)
+            terminalreporter.section("not tested by the BleepStore kits", yellow=True)
         for reason, kits in sorted(reasons.items()):
             terminalreporter.line(f"{', '.join(sorted(kits))}: {reason}")

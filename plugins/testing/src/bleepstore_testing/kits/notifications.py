@@ -104,12 +104,12 @@ class NotificationTargetKit:
     @pytest.fixture
     def broker(self) -> Broker:
         """Return the running broker."""
-        raise NotImplementedError("a class of the kit has a fixture named broker")
+        raise NotImplementedError("the test class must define a fixture named broker")
 
     @pytest.fixture
     def make_target(self) -> TargetFactory:
         """Return a function that makes a target with the settings for the broker."""
-        raise NotImplementedError("a class of the kit has a fixture named make_target")
+        raise NotImplementedError("the test class must define a fixture named make_target")
 
     # --- helpers of the tests ---------------------------------------------------------------------
 

@@ -80,7 +80,7 @@ class PluginHygiene:
         """The plugin's entry point."""
         assert self.name, f"set the name of the plugin in {type(self).__name__}, for example: name = 'shelf'"
         found: list[EntryPoint] = [p for p in entry_points(group=PROJECT) if p.name == self.name]
-        assert len(found) == 1, f"{len(found)} entry points of the group {PROJECT} are named {self.name}"
+        assert len(found) == 1, f"{len(found)} entry points in the group {PROJECT} are named {self.name}"
         return found[0]
 
     @pytest.fixture

@@ -83,7 +83,7 @@ class NativeMemoryBackend(NativeBackend):
         name = f"{bucket}/{key}"
         longest = self.upstream.longest
         if bucket == RESERVED:
-            raise Unsupported(f"{RESERVED} is no bucket")
+            raise Unsupported(f"{RESERVED} is not a bucket")
         return name if longest is None else with_room(name, longest)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
@@ -98,7 +98,7 @@ class NativeMemoryBackend(NativeBackend):
         await self.reach("open", blob.name)
         held = self.upstream.at(blob)
         if key != (held.encryption.customer_key if held.encryption else None):
-            raise EncryptionRefused("The key does not fit the object.", code="InvalidRequest", status=400)
+            raise EncryptionRefused("The key does not match the object.", code="InvalidRequest", status=400)
         data = held.data
         await self.reach("open answered", blob.name)
         return NativeMemoryReader(self, blob.name, data[start : None if length is None else start + length])

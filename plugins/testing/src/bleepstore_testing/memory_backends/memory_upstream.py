@@ -221,7 +221,7 @@ class Upstream:
             raise BlobMissing(blob.name)
         self.check(blob.name, blob.token or "")
         if self.content_tokens and is_rewritten(blob, held.modified):
-            raise TokenMismatch(f"{blob.name}: another program has written it again")
+            raise TokenMismatch(f"{blob.name}: another program has rewritten it")
         return held
 
     def source(self, blob: Blob) -> Held:

@@ -106,7 +106,7 @@ class MockS3:
         """Stop the mock, as :meth:`stop` does. An unused fault does not hide an error of the block."""
         __tracebackhide__ = True
         if not self._started:
-            raise RuntimeError("stop() of mock_s3 was called without start() of the same object")
+            raise RuntimeError("mock_s3.stop() was called without start() on the same object")
         block, _ = self._started.pop()
         block.__exit__(kind, error, trace)
 
@@ -138,8 +138,8 @@ def _check_config(config: object) -> None:
     }.items():
         if excludes_s3:
             raise ValueError(
-                f"config: core.{option} excludes requests to S3, but mock_s3 gets all of them: remove the "
-                "option, and send such requests between stop(remove_data=False) and start(reset=False)"
+                f"config: core.{option} excludes requests to S3, but mock_s3 intercepts all of them: remove "
+                "the option, and send such requests between stop(remove_data=False) and start(reset=False)"
             )
 
 

@@ -7,7 +7,9 @@ from dataclasses import replace
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.app.feature import lazy
 
-NOT_FOR_TESTS = "Only a server for tests has this call: start it with bleepstore serve DIR --for-tests."
+NOT_FOR_TESTS = (
+    "This call is available only on a test server: start it with bleepstore serve DIR --for-tests."
+)
 
 
 def _only_for_tests(spec: CallSpec) -> CallSpec:

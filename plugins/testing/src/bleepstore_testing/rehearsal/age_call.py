@@ -17,7 +17,7 @@ UNITS = {"days": DAY, "hours": HOUR, "minutes": MINUTE, "seconds": 1000}
 """Milliseconds."""
 MAX_STEPS = 100
 """Each step reads the whole bucket. The last step takes all the remaining time."""
-TOO_OLD = "The bucket cannot be aged so much: its times must stay after 1970-01-01."
+TOO_OLD = "The bucket cannot be aged that far: its timestamps must stay after 1970-01-01."
 
 log = logging.getLogger("bleepstore.rehearsal")
 
@@ -32,7 +32,7 @@ async def age_bucket(call: Call) -> Json:
     ageing = _Ageing(services, bucket)
     async with exclusive(services, bucket.id):
         await ageing.run(milliseconds)
-    log.info("%s has aged bucket %s by %.3f s", call.caller, bucket.name, milliseconds / 1000)
+    log.info("%s aged bucket %s by %.3f s", call.caller, bucket.name, milliseconds / 1000)
     if ageing.failures:
         failures = "; ".join(f"{name}: {reason}" for name, reason in ageing.failures.items())
         raise AdminError(
@@ -48,7 +48,7 @@ def _milliseconds(content: Json, now: int) -> int:
     for name, unit in UNITS.items():
         value = content.get(name, 0)
         if type(value) not in (int, float) or not value >= 0:  # also NaN
-            raise AdminError("InvalidArgument", f"{name} must be a number that is not negative.")
+            raise AdminError("InvalidArgument", f"{name} must be a non-negative number.")
         if value * unit >= now:
             raise AdminError("InvalidArgument", TOO_OLD)
         total += value * unit

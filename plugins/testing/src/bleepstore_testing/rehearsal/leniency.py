@@ -85,7 +85,7 @@ async def set_leniency(call: Call) -> Json:
     leniency = call.services.shared.get(Leniency)
     lenient = call.content["lenient"]
     if leniency is None:
-        text = "Only a server that was started with --lenient (server.lenient) has this call."
+        text = "This call is available only on a server started with --lenient (server.lenient)."
         raise AdminError("NotImplemented", text)
     if not isinstance(lenient, bool):
         raise AdminError("InvalidArgument", "lenient must be true or false.")

@@ -115,8 +115,8 @@ class _LenientV4(_AnyClockV4):
         if is_guarded and (origin := await self._guard.foreign_origin(x)):
             raise S3Error(
                 "AccessDenied",
-                "A lenient server accepts no writes of the first account from a web page of another site: "
-                f"allow {x.method} from the origin {origin} in a CORS rule of the bucket.",
+                "A lenient server does not accept cross-site browser writes as the root account: allow "
+                f"{x.method} from the origin {origin} in a CORS rule on the bucket.",
             )
 
     async def _form_identity(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:

@@ -7,7 +7,7 @@ from bleepstore.problems import Problem
 STORE_FOR_TESTS = Problem(
     kind="store-for-tests",
     severity="warning",
-    text="This store was created for tests. A start with --for-tests can end its object locks and expire its "
-    "objects.",
-    remedy="Keep real data in a new store: the commands `export` and `import` copy the objects.",
+    text="This store was created for tests. Starting it with --for-tests can end its object locks and expire "
+    "its objects.",
+    remedy="Keep real data in a new store: the `export` and `import` commands copy the objects.",
 )

@@ -112,7 +112,9 @@ def _is_usable(module: str) -> bool:
 def _check_version(library: str) -> None:
     first, unknown = KNOWN_VERSIONS[library]
     if not first <= tuple(map(int, re.findall(r"\d+", import_module(library).__version__)[:2])) < unknown:
-        raise _unknown(library, f"it knows the versions from {first[0]}.{first[1]} to below {unknown[0]}")
+        raise _unknown(
+            library, f"it supports versions from {first[0]}.{first[1]} up to but not including {unknown[0]}"
+        )
 
 
 def _patch(module: str, path: str, replacement: Callable[[Any, Target], Any]) -> _Patch:
@@ -136,7 +138,9 @@ def _resolve_to_target(original: Function, target: Target) -> Function:
         known = provider.ruleset.parameters
         if "Bucket" in known and "ForcePathStyle" in known:  # only the rules of S3 have both
             if str(parameters.get("Bucket")).startswith("arn:"):
-                raise RuntimeError("BleepStore has no access points: use the name of a bucket, not an ARN.")
+                raise RuntimeError(
+                    "BleepStore does not support access points: use a bucket name, not an ARN."
+                )
             parameters |= {name: value for name, value in ENDPOINT_PARAMETERS.items() if name in known}
             parameters["Endpoint"] = target.endpoint
         return original(provider, **parameters)
@@ -153,7 +157,7 @@ def _send_only_to_target(original: Function, target: Target) -> Function:
         if endpoint._endpoint_prefix == "s3" and not _is_at(target, request.url):
             raise RuntimeError(
                 f"BleepStore refused to send an S3 request to {urlsplit(request.url).hostname}, because the "
-                f"test uses {target.endpoint}. Remove the code that changes the URL of the request."
+                f"test uses {target.endpoint}. Remove the code that changes the request URL."
             )
         return original(endpoint, request)
 
@@ -222,8 +226,8 @@ def _signing_keys(original: None, target: Target) -> property:
 def _refuse_crt(original: Function, target: Target) -> Function:
     def submit_transfer(*arguments: Any, **options: Any) -> None:
         raise RuntimeError(
-            "BleepStore refused a transfer with the AWS CRT, because it would bypass the server of the test. "
-            "Use the methods of a boto3 client, such as upload_file, instead of a CRTTransferManager."
+            "BleepStore refused a transfer with the AWS CRT, because it would bypass the test server. Use "
+            "the methods of a boto3 client, such as upload_file, instead of a CRTTransferManager."
         )
 
     return submit_transfer

@@ -158,7 +158,9 @@ class Fault:
 
     def _other_requests(self) -> str:
         lines = self._server._last_requests(self._state["position"])
-        return "\n  ".join(["Requests since then:", *lines]) if lines else "No request came since then."
+        return (
+            "\n  ".join(["Requests since then:", *lines]) if lines else "No requests have arrived since then."
+        )
 
 
 class Hold(Fault):

@@ -185,8 +185,8 @@ class Rehearsing(ABC):
             page = self._rehearse("GET", "rehearsal", "requests", after=position, **filters)
             if complete and page["dropped"]:
                 raise RuntimeError(
-                    f"the server no longer has the first {page['dropped']} requests: "
-                    "count them in a shorter test, or call reset() before"
+                    f"the server no longer has the first {page['dropped']} requests: count them in a shorter "
+                    "test, or call reset() first"
                 )
             requests += map(Request._from_reply, page["requests"])
             if not page["truncated"]:
@@ -260,7 +260,7 @@ class Rehearsing(ABC):
         """Make a call of the admin API that needs a server for tests."""
         if self._obstacle:
             raise RuntimeError(
-                f"fail, hold, requests and age need a server for tests: remove the setting {self._obstacle}"
+                f"fail, hold, requests and age need a test server: remove the setting {self._obstacle}"
             )
         return self._admin(method, *path, content=content, **query)
 

@@ -269,7 +269,7 @@ class Server(Rehearsing):
         """
         if initial and self._obstacle:
             raise RuntimeError(
-                f"reset(initial=True) needs a server for tests: remove the setting {self._obstacle}"
+                f"reset(initial=True) needs a test server: remove the setting {self._obstacle}"
             )
         self._reset_rehearsal()
         if initial:
@@ -332,12 +332,14 @@ def _with_folder(settings: dict[str, Any], files: str | os.PathLike[str] | None)
     section = dict(storage.get("files") or {})
     if files is not None:
         if storage.setdefault("backend", "files") != "files" or "path" in section:
-            raise ValueError("the settings already name a storage: remove it, or the argument files")
+            raise ValueError(
+                "the settings already configure storage: remove that section or the files argument"
+            )
         section["path"] = files
     if not section:
         return settings
     if section.setdefault("read_only", True) is not True:
-        raise ValueError("storage.files.read_only: a server for tests never changes a folder: remove it")
+        raise ValueError("storage.files.read_only: a test server never changes a folder: remove it")
     # A relative path in the file of the settings would start at the temporary directory.
     if (path := os.fspath(section.get("path", ""))) and not path.startswith("${"):
         section["path"] = Path(path).expanduser().absolute()

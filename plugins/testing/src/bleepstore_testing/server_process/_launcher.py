@@ -43,7 +43,7 @@ if __name__ == "__main__":
 
     # The next import needs this package, before the server can check its plugins.
     if find_spec("bleepstore_admin") is None:
-        sys.exit("a test server needs the plugin admin, which is not installed: reinstall bleepstore-core")
+        sys.exit("a test server needs the admin plugin, which is not installed: reinstall bleepstore-core")
 
     from bleepstore_testing.server_process.process import main
 

@@ -68,7 +68,7 @@ async def _answer(x: Exchange, handler: Handler) -> Reply:
     if RECORDED_EVENTS not in x.query or x.operation.name != "ListBuckets" or may_be_foreign(x):
         return await handler(x)
     if x.identity.access_key != x.services.settings.auth.access_key:
-        raise S3Error("AccessDenied", "Only the key of the first account can read recorded events.")
+        raise S3Error("AccessDenied", "Only the root credentials can read recorded events.")
     return Reply(headers={"content-type": "application/json"}, body=json.dumps(await _read(x)).encode())
 
 
@@ -86,7 +86,10 @@ async def _read(x: Exchange) -> dict[str, Any]:
     recording = await recorder.watch(bucket)
     if arn is not None and arn not in recording.arns:
         named = ", ".join(sorted(recording.arns)) or "no ARN"
-        return {"unknown": f"no notification rule of {name} has named {arn}; its rules have named {named}"}
+        return {
+            "unknown": f"no notification rule of {name} has referred to {arn}; its rules have referred to "
+            f"{named}"
+        }
     while True:
         await recorder.collect()
         position = recorder.position

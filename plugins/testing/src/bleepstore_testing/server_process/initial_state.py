@@ -62,9 +62,9 @@ class _Resets:
             return await handler(x)
         services = x.services
         if x.identity.access_key != services.settings.auth.access_key:
-            raise S3Error("AccessDenied", "Only the key of the first account can reset the server.")
+            raise S3Error("AccessDenied", "Only the root credentials can reset the server.")
         if services.settings.metadata.engine != "sqlite":
-            raise S3Error("NotImplemented", "Only a server with the metadata engine sqlite can be reset.")
+            raise S3Error("NotImplemented", "Only a server with the sqlite metadata engine can be reset.")
         async with self.lock:
             await self._end_requests(services)
             background = services.shared[BackgroundRunner]

@@ -126,7 +126,7 @@ def _listen(settings: Settings, running: ExitStack) -> list[socket.socket]:
     if port and not _claim_port(port, running):
         sockets = bind(HOST, 0)
         other = sockets[0].getsockname()[1]
-        log.warning("server.port: another test server has the port %d, so this one uses %d", port, other)
+        log.warning("server.port: another test server is using port %d, so this one uses %d", port, other)
         return sockets
     try:
         with suppress(PortInUse):

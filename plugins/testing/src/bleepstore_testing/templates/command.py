@@ -10,10 +10,10 @@ from bleepstore.terminal import DONE, add_json_option, print_outcome
 
 def configure(parser: ArgumentParser) -> None:
     actions = parser.add_subparsers(metavar="ACTION", required=True)
-    new = actions.add_parser("new", help="write the files of a package")
+    new = actions.add_parser("new", help="generate a plugin package")
     kinds = new.add_subparsers(metavar="KIND", required=True)
     backend = kinds.add_parser("backend", help="a storage backend with passing tests")
-    backend.add_argument("name", metavar="NAME", help="name for the setting storage.backend: a-z, 0-9 and _")
+    backend.add_argument("name", metavar="NAME", help="name to use in storage.backend: a-z, 0-9 and _")
     backend.add_argument(
         "directory", nargs="?", type=Path, metavar="DIR", help="new folder (default: bleepstore-backend-NAME)"
     )

@@ -59,11 +59,11 @@ class Skeleton:
         name = self.name
         if not _NAME.fullmatch(name) or len(name) > MAX_NAME_LENGTH:
             raise CommandFailed(
-                f"{name}: a backend's name has a-z, 0-9 and single _ between them, begins with a letter "
-                f"and has at most {MAX_NAME_LENGTH} characters"
+                f"{name}: a backend name must begin with a letter, contain only a-z, 0-9 and single "
+                f"underscores between them, and be at most {MAX_NAME_LENGTH} characters long"
             )
         if keyword.iskeyword(name):
-            raise CommandFailed(f"{name}: is a keyword of Python")
+            raise CommandFailed(f"{name}: is a Python keyword")
         if name in {key.name for key in fields(StorageSettings)}:
             raise CommandFailed(f"{name}: storage.{name} is already a setting")
         for point in entry_points(group=PROJECT):
@@ -104,7 +104,7 @@ class Skeleton:
     def write(self, folder: Path) -> list[str]:
         """Write all files to a new folder. Returns their paths. Raises CommandFailed."""
         if folder.exists() and (not folder.is_dir() or not has_only_desktop_files(folder)):
-            raise CommandFailed(f"{folder}: already exists: give the name of a new folder")
+            raise CommandFailed(f"{folder}: already exists: choose a new folder")
         texts = self.texts()
         temporary: Path | None = None
         try:

@@ -43,8 +43,8 @@ from bleepstore_transfer.verifying import verify_stored
 AT_ONCE = 32
 """Keys that are imported in parallel."""
 PASSES = BELOW_NULL, NULL, ABOVE_NULL = range(3)
-HELD_BACK = "older versions of the key are not imported, because one of them would become the current one"
-OUTDATED = "an older version of the key is the current one here, until the newest one is imported"
+HELD_BACK = "older versions of the key are not imported, because one of them would become the current version"
+OUTDATED = "an older version of the key is the current version here, until the newest one is imported"
 
 
 class BucketImport:
@@ -83,7 +83,7 @@ class BucketImport:
             if not self._options.dry_run:
                 await self._state.restore_versioning()
         if self._lacks_versions:
-            text = "this store has no versioning"
+            text = "this store does not support versioning"
             self._report.add_omission(self._state.bucket.name, ["older versions"], text)
 
     async def add_locks(self) -> None:
@@ -93,7 +93,7 @@ class BucketImport:
         await self._state.reload()
         bucket = self._state.bucket
         if OBJECT_LOCK not in bucket.documents:
-            text = "the bucket has no object lock here, so its versions lose retention and legal hold"
+            text = "the destination bucket has no object lock, so its versions lose retention and legal hold"
             self._report.add_finding("refused", bucket.name, "", text)
             return
 
@@ -206,8 +206,8 @@ class BucketImport:
         self.is_complete = False
         self._is_postponed = True
         text = (
-            f"the bucket here has {' and '.join(self._active_rules)}, which would act on the imported "
-            "versions: remove that setting and import again, which also copies the settings of the source"
+            f"the destination bucket has {' and '.join(self._active_rules)}, which would act on the imported "
+            "versions: remove that setting and import again, which also copies the source's settings"
         )
         self._report.add_finding("postponed", self._state.bucket.name, "", text)
 
@@ -238,7 +238,7 @@ class BucketImport:
             if not is_plain:
                 await self._state.require_versioning(SUSPENDED if item.version is None else ENABLED)
         except Refused as refused:
-            report_version(self._report, "refused", item, f"it needs another state of versioning: {refused}")
+            report_version(self._report, "refused", item, f"it needs a different versioning state: {refused}")
             return False
         return await self._writer.write(self._state.bucket, item)
 

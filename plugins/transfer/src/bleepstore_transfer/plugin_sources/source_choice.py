@@ -26,7 +26,7 @@ def open_source(options: Namespace) -> ImportSource | None:
             text = "an import never writes to its source: choose a data directory outside it"
             raise CommandFailed(f"{path} would be inside {root}, and {text}")
     if is_ambiguous:
-        raise CommandFailed(f"--into needs a single bucket of {root}: name it with --bucket")
+        raise CommandFailed(f"--into needs a single bucket of {root}: select it with --bucket")
     return source
 
 

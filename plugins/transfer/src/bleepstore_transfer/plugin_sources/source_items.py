@@ -73,10 +73,10 @@ def key_problem(key: SourceKey) -> tuple[str, str] | None:
     if key.problem:
         return "unreadable", key.problem
     if not is_key(key.key):
-        return "unusable", "skipped, as this is not a valid key"
+        return "unusable", "skipped because this is not a valid key"
     ids = [version.version for version in key.versions]
     if len(set(ids)) != len(ids) or not all(is_version_id(one) for one in ids if one is not None):
-        return "unusable", "skipped, as its version ids are invalid or not unique"
+        return "unusable", "skipped because its version ids are invalid or not unique"
     return None
 
 

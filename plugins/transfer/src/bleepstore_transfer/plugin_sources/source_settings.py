@@ -15,7 +15,7 @@ from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.settings_import import LOCK_ALONE, StoreSettings
 from bleepstore_transfer.source_dialects import Translator, report_differences
 
-HAS_OWN = "the bucket here has its own: --overwrite replaces them"
+HAS_OWN = "the destination bucket has its own: --overwrite replaces them"
 
 
 class SourceSettings:

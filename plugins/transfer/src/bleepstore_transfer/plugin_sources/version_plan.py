@@ -15,8 +15,8 @@ from bleepstore_transfer.plugin_sources.source_items import VersionItem
 from bleepstore_transfer.replica_plan import DELETED, HERE, NEW
 
 CHANGED = "changed"
-OTHER_OBJECT = "the store has another object with this key: --overwrite replaces it"
-NEWER_VERSIONS = "the version null cannot be added below the newer versions that the store has of this key"
+OTHER_OBJECT = "the store has a different object with this key: --overwrite replaces it"
+NEWER_VERSIONS = "the null version cannot be added because the store has newer versions of this key"
 
 
 class Decision(NamedTuple):

@@ -110,7 +110,7 @@ class VersionWriter(Importer):
             try:
                 await metadata.apply(command)
             except Refused as refused:
-                self._add_finding("refused", item, f"its retention or legal hold is not set: {refused}")
+                self._add_finding("refused", item, f"its retention or legal hold could not be set: {refused}")
 
     async def _store(
         self,

@@ -51,11 +51,11 @@ from bleepstore_features.jobs.commands.selection import (
 
 NEEDS_YES = "this cannot be undone: check the objects with --dry-run, and confirm with --yes"
 MANAGING = {
-    "list": "list the jobs, the newest first",
-    "show": "show the status of a job and its first failures",
-    "wait": "wait for the end of a job",
-    "confirm": "let a suspended job run, for example after a restore, and wait for its end",
-    "cancel": "cancel a job. Its finished tasks are not undone",
+    "list": "list jobs, newest first",
+    "show": "show a job's status and its first failures",
+    "wait": "wait for a job to finish",
+    "confirm": "let a suspended job run, for example after a restore, and wait for it to finish",
+    "cancel": "cancel a job; completed tasks are not undone",
 }
 
 
@@ -69,24 +69,24 @@ def configure(parser: ArgumentParser) -> None:
             add_selection_options(action)
             _add_job_options(action)
         elif name != "list":
-            action.add_argument("job", type=_job_id, metavar="JOB", help="the id of the job")
+            action.add_argument("job", type=_job_id, metavar="JOB", help="the job id")
         action.add_argument("--json", action="store_true", help="print JSON")
         add_server_options(action)
 
 
 def _add_job_options(parser: ArgumentParser) -> None:
     parser.add_argument("--dry-run", action="store_true", help="list the objects, but change nothing")
-    parser.add_argument("--yes", action="store_true", help="do not ask for a confirmation")
-    text = "write the result for each object below s3://BUCKET[/PREFIX]"
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    text = "write the result for each object under s3://BUCKET[/PREFIX]"
     parser.add_argument("--report", type=values.address, metavar="URL", help=text)
     text = f"jobs with a higher number run first (default: {PRIORITY})"
     parser.add_argument("--priority", type=int, default=PRIORITY, metavar="N", help=text)
-    parser.add_argument("--no-wait", action="store_true", help="return when the job has started")
+    parser.add_argument("--no-wait", action="store_true", help="return as soon as the job has started")
 
 
 def _job_id(text: str) -> str:
     if not re.fullmatch(r"[\w-]+", text, re.ASCII):
-        raise ArgumentTypeError(f"{text!r} is not the id of a job: see `bleepstore batch list`")
+        raise ArgumentTypeError(f"{text!r} is not a job id: see `bleepstore batch list`")
     return text
 
 
@@ -109,7 +109,7 @@ def run(options: Namespace) -> int:
             wait_for(jobs, options.job, (SUSPENDED, *RUNNABLE))  # it may still list its objects
             jobs.request_status(options.job, READY)
         elif options.action == "wait" and is_restored(job):
-            print_error(f"the job waits for a confirmation: bleepstore batch confirm {options.job}")
+            print_error(f"the job is waiting for confirmation: bleepstore batch confirm {options.job}")
         if options.action in ("confirm", "wait"):
             return _follow(jobs, options.job, as_json=options.json)
         if job.description and not options.json:

@@ -61,7 +61,7 @@ def _untag(_: Namespace) -> JobOperation:
 
 
 def _copy_options(parser: ArgumentParser) -> None:
-    text = "s3://BUCKET[/FOLDER]. Each copy has the whole key of its source below the folder"
+    text = "s3://BUCKET[/FOLDER]. Each copy is stored under the folder with its full source key"
     parser.add_argument("--to", required=True, type=values.address, metavar="URL", help=text)
     text = "storage class of the copies"
     parser.add_argument("--new-storage-class", type=str.upper, metavar="CLASS", help=text)
@@ -84,9 +84,9 @@ def _retention_options(parser: ArgumentParser) -> None:
     change = parser.add_mutually_exclusive_group(required=True)
     change.add_argument("--mode", type=str.upper, choices=("GOVERNANCE", "COMPLIANCE"), help="the new mode")
     change.add_argument("--remove", action="store_true", help="remove the retention")
-    text = "end of the retention: 30d (from now), 2030-01-31 or 2030-01-31T10:05Z"
+    text = "end of the retention period: 30d (from now), 2030-01-31 or 2030-01-31T10:05Z"
     parser.add_argument("--until", type=values.future_time, metavar="TIME", help=text)
-    text = "also shorten or remove a retention in mode GOVERNANCE"
+    text = "allow shortening or removing GOVERNANCE retention"
     parser.add_argument("--bypass-governance", action="store_true", help=text)
 
 
@@ -115,7 +115,7 @@ def _encrypt(options: Namespace) -> JobOperation:
     try:
         return job_requests.change_key(options.key)
     except UnknownKey as error:
-        raise CommandFailed(f"--key {options.key}: expected the name or the ARN of a KMS key") from error
+        raise CommandFailed(f"--key {options.key}: expected the name or ARN of a KMS key") from error
 
 
 def _delete(_: Namespace) -> JobOperation:
@@ -124,11 +124,11 @@ def _delete(_: Namespace) -> JobOperation:
 
 ACTIONS = {
     "tag": Action("add tags to objects, or replace their tags", _tag, _tag_options),
-    "untag": Action("remove all tags of objects", _untag),
+    "untag": Action("remove all tags from objects", _untag),
     "copy": Action("copy objects to a bucket or a folder", _copy, _copy_options),
     "acl": Action("replace the ACL of objects", _acl, _acl_options),
-    "retention": Action("set or remove the retention of objects", _retention, _retention_options),
-    "legal-hold": Action("set or remove the legal hold of objects", _hold, _hold_options),
-    "encrypt": Action("change encrypted objects to another KMS key", _encrypt, _encrypt_options),
+    "retention": Action("set or remove retention on objects", _retention, _retention_options),
+    "legal-hold": Action("set or remove the legal hold on objects", _hold, _hold_options),
+    "encrypt": Action("switch encrypted objects to a different KMS key", _encrypt, _encrypt_options),
     "delete": Action("delete objects", _delete),
 }

@@ -66,7 +66,7 @@ def wait_for(jobs: JobClient, job_id: str, statuses: Collection[str] = ()) -> Jo
             cause = wait_cause(job)
             if cause and cause != shown_cause:
                 line.show("")
-                print_error(f"the job waits and is retried: {cause}")
+                print_error(f"the job will be retried: {cause}")
             shown_cause = cause
             line.show(progress_text(job))
             time.sleep(interval)
@@ -92,7 +92,7 @@ def print_job(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
     else:
         print_result(f"job {job.job_id}: {job.status}", *reasons)
         if cause:
-            print_result(f"it waits and is retried: {cause}")
+            print_result(f"it will be retried: {cause}")
         if is_restored(job):
             print_result(RESTORED)
         if total:

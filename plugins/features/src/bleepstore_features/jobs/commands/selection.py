@@ -25,22 +25,22 @@ from bleepstore_features.jobs.commands.output import wait_for
 from bleepstore_features.jobs.values import CSV, INVENTORY
 
 _FILTERS = (
-    ("--suffix", values.text, "append", "TEXT", "the key ends with TEXT (repeatable: with any of them)"),
-    ("--larger-than", values.size, "store", "SIZE", "more bytes than SIZE, such as 100, 500KB or 2GiB"),
-    ("--smaller-than", values.size, "store", "SIZE", "fewer bytes than SIZE"),
+    ("--suffix", values.text, "append", "TEXT", "the key ends with TEXT (repeatable: any may match)"),
+    ("--larger-than", values.size, "store", "SIZE", "larger than SIZE, such as 100, 500KB or 2GiB"),
+    ("--smaller-than", values.size, "store", "SIZE", "smaller than SIZE"),
     ("--older-than", values.past_time, "store", "TIME", "written before TIME: 30d (ago) or 2026-01-31T10:05"),
     ("--newer-than", values.past_time, "store", "TIME", "written after TIME"),
-    ("--storage-class", str.upper, "append", "CLASS", "in this storage class (repeatable: in any of them)"),
-    ("--tag", values.tag, "append", "KEY=VALUE", "with this tag (repeatable: with all of them)"),
+    ("--storage-class", str.upper, "append", "CLASS", "in this storage class (repeatable: any may match)"),
+    ("--tag", values.tag, "append", "KEY=VALUE", "with this tag (repeatable: all must match)"),
 )
 
 
 def add_selection_options(parser: ArgumentParser) -> None:
     text = "s3://BUCKET[/PREFIX]: all objects whose keys begin with the prefix"
     parser.add_argument("source", nargs="?", type=values.address, metavar="SOURCE", help=text)
-    text = "instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory"
+    text = "instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of an inventory's manifest.json"
     parser.add_argument("--manifest", type=values.address, metavar="URL", help=text)
-    text = "a local file with one literal key of the bucket SOURCE on each line; - is standard input"
+    text = "a local file of literal object keys in the SOURCE bucket, one per line; - reads standard input"
     parser.add_argument("--keys", type=values.text, metavar="FILE", help=text)
     filters = parser.add_argument_group("filters for SOURCE")
     for flag, kind, action, metavar, text in _FILTERS:
@@ -52,7 +52,7 @@ def check_selection(options: Namespace) -> None:
     if options.keys and (options.source is None or options.source.key or options.manifest):
         raise CommandFailed("--keys needs the bucket as s3://BUCKET, without a prefix or --manifest")
     if (options.source is None) == (options.manifest is None):
-        raise CommandFailed("name the objects either with s3://BUCKET[/PREFIX] or with --manifest")
+        raise CommandFailed("select the objects either with s3://BUCKET[/PREFIX] or with --manifest")
     for flag, *_ in _FILTERS if options.manifest or options.keys else ():
         if getattr(options, flag[2:].replace("-", "_")) is not None:
             listed = "--keys" if options.keys else "a manifest"
@@ -84,7 +84,7 @@ def generator_of(options: Namespace) -> shapes.JobManifestGenerator:
 def manifest_of(jobs: JobClient, address: Address) -> shapes.JobManifest:
     """Describe the manifest that is stored at an address. Raises CommandFailed."""
     if not address.key:
-        raise CommandFailed("--manifest needs the key of an object: s3://BUCKET/KEY")
+        raise CommandFailed("--manifest needs an object key: s3://BUCKET/KEY")
     etag, beginning = jobs.read_beginning(address)
     if address.key.endswith(".json"):
         spec = shapes.JobManifestSpec(format=INVENTORY)
@@ -124,8 +124,8 @@ def read_keys(file: str) -> list[str]:
     for number, line in enumerate(lines, 1):
         if len(line.encode()) > MAX_KEY_BYTES or "\0" in line:
             raise CommandFailed(
-                f"{name}, line {number}: it has a NUL or more than {MAX_KEY_BYTES:,} bytes. "
-                "Write one key on each line"
+                f"{name}, line {number}: contains a NUL or is longer than {MAX_KEY_BYTES:,} bytes. Write one "
+                "key per line"
             )
     _note_white_space(name, lines)
     return list(dict.fromkeys(filter(None, lines)))
@@ -137,15 +137,15 @@ def _note_white_space(name: str, lines: Sequence[str]) -> None:
     if numbers:
         others = f" and {len(numbers) - 1:,} more" if numbers[1:] else ""
         print_error(
-            f"{name}, line {numbers[0]}{others}: spaces at the ends of a line, and carriage returns inside "
-            "it, are part of the key"
+            f"{name}, line {numbers[0]}{others}: leading and trailing spaces and embedded carriage returns "
+            "are part of the key"
         )
 
 
 def uploaded_manifest(source: Address) -> shapes.JobManifest:
     """Describe a manifest whose keys the command uploads. Raises CommandFailed."""
     if not is_bucket_name(source.bucket):
-        raise CommandFailed(f"{source.bucket!r} is not the name of a bucket")
+        raise CommandFailed(f"{source.bucket!r} is not a valid bucket name")
     return uploaded_keys(source.bucket)
 
 

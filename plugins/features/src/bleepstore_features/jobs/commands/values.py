@@ -20,7 +20,7 @@ def text(value: str) -> str:
     if not value:
         raise ArgumentTypeError("the value is empty")
     if re.search(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]", value):
-        raise ArgumentTypeError(f"{value!r} has a control character, or is not UTF-8")
+        raise ArgumentTypeError(f"{value!r} contains a control character, or is not UTF-8")
     return value
 
 
@@ -31,7 +31,7 @@ def address(value: str) -> Address:
 def tag(value: str) -> S3Tag:
     key, equals, content = text(value).partition("=")
     if not key or not equals:
-        raise ArgumentTypeError(f"{value!r} does not have the form KEY=VALUE")
+        raise ArgumentTypeError(f"{value!r} is not in the form KEY=VALUE")
     return S3Tag(key=key, value=content)
 
 

@@ -79,7 +79,7 @@ async def list_jobs(x: Exchange) -> Reply:
     wanted = {value for name, value in parse_qsl(x.raw_query) if name == "jobStatuses"}
     if not wanted <= STATUSES:
         raise JobError(
-            "InvalidRequestException", f"jobStatuses must be some of {', '.join(sorted(STATUSES))}."
+            "InvalidRequestException", f"jobStatuses may contain only {', '.join(sorted(STATUSES))}."
         )
     before, limit = _paging(x)
     assert x.identity.account is not None
@@ -126,7 +126,7 @@ async def _change(x: Exchange, job: JobRecord, **fields: Any) -> None:
     try:
         await x.services.metadata.apply(ChangeJob(id=x.services.new_id(), at=x.now, job=job.seq, **fields))
     except Refused as refused:
-        message = f"The job has the status {refused.detail}, which does not allow this change."
+        message = f"The job's status is {refused.detail}, which does not allow this change."
         raise JobError("JobStatusException", message) from refused
 
 

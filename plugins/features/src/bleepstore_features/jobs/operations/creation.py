@@ -114,7 +114,7 @@ async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
         ("RoleArn", request.role_arn, 2048),
     ):
         if text is not None and not 1 <= len(text) <= max_length:
-            raise bad_request(f"{name} must have 1 to {max_length} characters.")
+            raise bad_request(f"{name} must be 1 to {max_length} characters long.")
     task_requests(request.operation, archives=x.services.settings.storage.cold_classes == "archive")
     generator = request.manifest_generator.s3_job_manifest_generator if request.manifest_generator else None
     if (request.manifest is None) == (generator is None):
@@ -133,7 +133,9 @@ async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
         folders.append(report_folder(report, job_id))
     for folder in filter(None, folders):
         if x.services.objects.is_read_only:
-            reason = "this store is a trial" if x.services.is_trial else "the folder is served read-only"
+            reason = (
+                "this store is a test restore" if x.services.is_trial else "the folder is served read-only"
+            )
             raise bad_request(f"The job cannot write a report or a manifest: {reason}.")
         key = stored_key(x.services.dialect, f"{folder.prefix}manifest.json")
         bucket = await x.services.metadata.bucket(folder.bucket)
@@ -159,7 +161,9 @@ def _check_manifest(manifest: JobManifest) -> None:
     if manifest.spec.format == CSV and not (
         {*DEFAULT_FIELDS} <= {*named} <= FIELDS and len({*named}) == len(named)
     ):
-        raise bad_request("Fields must name Bucket and Key once, and can name VersionId and Ignore.")
+        raise bad_request(
+            "Fields must include Bucket and Key exactly once, and may include VersionId and Ignore."
+        )
 
 
 async def add_job_tasks(x: Exchange) -> Reply:
@@ -169,17 +173,21 @@ async def add_job_tasks(x: Exchange) -> Reply:
     """
     job = BatchJob(x.services, await requested_job(x))
     if not is_creator(x.identity, job.record):
-        x.refusal = "the job has another creator, whose permissions its tasks would have"
+        x.refusal = (
+            "the job was created by another caller, and its tasks would run with that caller's permissions"
+        )
         raise S3Error("AccessDenied", "Only the creator of a job can add tasks.")
     if not is_uploaded(job):
-        raise bad_request("The manifest of this job is not uploaded.")
+        raise bad_request("This job does not use an uploaded manifest.")
     if (job.record.status, str(job.record.total)) != (PREPARING, x.query.get("after")):
         message = f"The job has the status {job.record.status} and {job.record.total} tasks."
         raise JobError("JobStatusException", message)
     body = await in_time(x.body.read(MAX_UPLOAD_BYTES), MAX_UPLOAD_BYTES)
     lines = body.decode(errors="surrogateescape").removesuffix("\n").split("\n", MAX_UPLOAD_LINES)
     if len(lines) > MAX_UPLOAD_LINES or max(map(len, lines)) > MAX_LINE:
-        raise bad_request(f"A request can have {MAX_UPLOAD_LINES} lines of at most {MAX_LINE} characters.")
+        raise bad_request(
+            f"A request can contain up to {MAX_UPLOAD_LINES} lines of at most {MAX_LINE} characters."
+        )
     try:
         await _store(job, lines, is_last="last" in x.query)
     except Refused as refused:

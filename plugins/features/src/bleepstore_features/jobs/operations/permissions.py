@@ -28,7 +28,7 @@ def reads_of(x: Exchange) -> JobReads:
     """The engine's reads for jobs. Raises S3Error NotImplemented if the engine has no jobs."""
     reads = x.services.metadata.jobs
     if reads is None:
-        raise S3Error("NotImplemented", "The metadata engine has no batch jobs.")
+        raise S3Error("NotImplemented", "The metadata engine does not support batch jobs.")
     return reads
 
 
@@ -64,7 +64,7 @@ async def job_to_change(x: Exchange) -> JobRecord:
     if not is_creator(x.identity, job):
         access = Access(identity=x.identity, permission=CHANGE_ANY_JOB, exchange=x)
         if await decide_by_policies(access, job_arn(x, job.owner, job.id)) is not Decision.ALLOW:
-            x.refusal = f"the job has another creator, and the caller lacks {CHANGE_ANY_JOB.action}"
+            x.refusal = f"the job was created by someone else, and the caller lacks {CHANGE_ANY_JOB.action}"
             raise S3Error("AccessDenied", "Only the creator of a job or an administrator can change it.")
     return job
 

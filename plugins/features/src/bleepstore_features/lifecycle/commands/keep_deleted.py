@@ -54,6 +54,9 @@ def _show(reply: Json) -> Iterator[Shown]:
     elif days is not None:
         yield f"versioning is suspended, so deleted objects are not kept; set {days}d again to enable it"
     elif versioning == "Enabled":
-        yield "deleted and replaced objects are kept without limit, because versioning is enabled"
+        yield (
+            "versioning is enabled, so deleted and replaced objects are kept unless a lifecycle rule expires "
+            "them"
+        )
     else:
         yield "deleted and replaced objects are not kept"

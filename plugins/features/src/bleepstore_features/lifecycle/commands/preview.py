@@ -18,7 +18,10 @@ SHOWN = 3
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[/KEY]")
     parser.add_argument("key", nargs="?", metavar="KEY", help="show what each rule does to this object")
-    text = "what is deleted within N days, or within a duration such as 36h, rounded up to days (default: 1)"
+    text = (
+        "show what will be deleted within N days, or within a duration such as 36h, rounded up to days "
+        "(default: 1)"
+    )
     parser.add_argument("--days", type=whole_days, metavar="N", help=text)
     parser.add_argument("--disabled", action="store_true", help="treat disabled rules as enabled")
     add_options(parser)
@@ -66,7 +69,7 @@ def _show(reply: Json) -> Iterator[Shown]:
         ]
         yield table(("RULE", "ACTION", "COUNT", "SIZE", "FIRST"), rows, right=(2, 3))
     else:
-        yield "nothing to delete within this time; give a KEY to see why its object stays"
+        yield "nothing to delete within this time; pass a KEY to see why that object is kept"
 
 
 def _explain(reply: Json) -> Iterator[Shown]:

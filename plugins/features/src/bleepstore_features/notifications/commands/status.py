@@ -41,5 +41,5 @@ def _show(reply: Json) -> Iterator[Shown]:
 def _answer(target: Json) -> str:
     if target["answer"] is None:
         return "-"
-    since = f", fails since {format_time(target['failing_since'])}" if target["failing_since"] else ""
+    since = f", failing since {format_time(target['failing_since'])}" if target["failing_since"] else ""
     return f"{target['answer']} ({format_time(target['answered'])}{since})"

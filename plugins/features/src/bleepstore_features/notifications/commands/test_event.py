@@ -9,7 +9,7 @@ from bleepstore.terminal import DONE, FOUND, print_error, print_json, print_resu
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("target", metavar="TARGET", help="its name in notifications.targets")
+    parser.add_argument("target", metavar="TARGET", help="a target name from notifications.targets")
     parser.add_argument("--json", action="store_true", help="print JSON")
     add_server_options(parser)
 

@@ -17,13 +17,13 @@ from bleepstore_features.replication.commands import stored_rules
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]", help="the bucket that is copied")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]", help="the source bucket")
     text = "a name in replication.targets, or another bucket"
     parser.add_argument("target", type=stored_rules.target, metavar="TARGET", help=text)
     parser.add_argument("--prefix", default="", help="copy only keys that start with this text")
     parser.add_argument("--no-existing", action="store_true", help="copy only versions written from now on")
     parser.add_argument("--no-delete-markers", action="store_true", help="do not copy delete markers")
-    text = "enable versioning of the buckets of this server that lack it, without asking"
+    text = "enable versioning on this server's buckets if needed, without asking"
     parser.add_argument("--versioning", action="store_true", help=text)
     add_json_option(parser)
     add_server_options(parser)
@@ -32,7 +32,7 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     bucket, prefix = options.bucket.with_key(options.prefix)
     if not xml.is_plain(re.sub('[&<>"]', "", prefix)):
-        raise CommandFailed("--prefix has a control character, or is not valid Unicode text")
+        raise CommandFailed("--prefix contains a control character, or is not valid Unicode text")
     versioned = []
     with admin_client(options) as server:
         try:
@@ -110,7 +110,7 @@ def _local_buckets(server: BlockingClient, bucket: str, target: str) -> Iterator
     if target in targets:  # the name means another server, even if this one has such a bucket
         return
     if target == bucket:
-        raise CommandFailed(f"{bucket} cannot be copied to itself: name another target")
+        raise CommandFailed(f"{bucket} cannot be copied to itself: choose a different target")
     yield target
 
 

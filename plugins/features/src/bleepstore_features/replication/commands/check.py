@@ -29,13 +29,13 @@ PROBLEMS = {
 """The kinds of findings that make the exit code 1, with their words in the summary."""
 COUNTS = ("checked", *PROBLEMS, "excluded", "changed", "target_only", "target_only_latest")
 EXCLUSIONS = {
-    "filter": "outside the filters of the rules",
+    "filter": "outside the rules' filters",
     "older_than_rule": "older than the rule",
     "sse_kms": "with SSE-KMS",
     "delete_marker": "as delete markers",
-    "lifecycle_marker": "as delete markers of lifecycle rules",
+    "lifecycle_marker": "as delete markers from lifecycle rules",
     "replica": "as replicas (see --replicas)",
-    "unknown": "for reasons that the server does not name",
+    "unknown": "for reasons that the server does not report",
 }
 """The reasons for which versions are not compared, with their words in the summary."""
 REPAIRS = ("queued", "not_repairable")
@@ -61,14 +61,14 @@ def configure(parser: ArgumentParser) -> None:
         "--target",
         type=stored_rules.target,
         metavar="NAME",
-        help="only this target (default: all of the bucket)",
+        help="only this target (default: all of the bucket's targets)",
     )
-    parser.add_argument("--prefix", help="only objects whose keys begin with this")
+    parser.add_argument("--prefix", help="only objects whose keys begin with this prefix")
     for flag, text in (
         ("--deep", "also compare metadata, tags, retention, legal hold and bytes"),
         ("--repair", "queue missing, different and failed versions again"),
-        ("--replicas", "include versions that this bucket got by replication"),
-        ("--list-target-only", "list the versions that only the target has"),
+        ("--replicas", "include versions that this bucket received through replication"),
+        ("--list-target-only", "list the versions that exist only on the target"),
     ):
         parser.add_argument(flag, action="store_true", help=text)
     add_options(parser)

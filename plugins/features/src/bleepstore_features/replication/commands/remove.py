@@ -18,7 +18,7 @@ SHOWN = 10
 
 
 def configure(parser: ArgumentParser) -> None:
-    text = "the bucket that is copied; with a prefix, only rules with exactly this prefix"
+    text = "the source bucket; with a prefix, only rules with exactly this prefix"
     parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]", help=text)
     parser.add_argument(
         "target", nargs="?", type=target, metavar="TARGET", help="only rules with this target"
@@ -26,7 +26,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--prefix", help="only rules with exactly this prefix; '' for rules without one")
     parser.add_argument("--rule", metavar="ID", help="only the rule with this id")
     parser.add_argument("--all", action="store_true", help="remove all matching rules, if there are several")
-    parser.add_argument("--yes", action="store_true", help="do not ask for a confirmation")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     add_options(parser)
 
 
@@ -35,7 +35,9 @@ def run(options: Namespace) -> int:
     bucket = options.bucket.bucket
     with admin_client(options) as server:
         removed = _selected(read_rules(server, bucket).rules(), options)
-        question = f"Remove {_described(removed)}? Waiting versions are not copied, and existing copies stay."
+        question = (
+            f"Remove {_described(removed)}? Pending versions will not be copied. Existing copies are kept."
+        )
         if not options.yes and not confirm(question, f"to remove {_described(removed)}, confirm with --yes"):
             print_error("cancelled; no rule was removed")
             return FOUND

@@ -38,7 +38,7 @@ def read_rules(server: BlockingClient, bucket: str) -> ReplicationRules:
             raise
         return ReplicationRules()
     except S3Error as error:
-        raise CommandFailed(f"{server.endpoint} did not answer with replication rules") from error
+        raise CommandFailed(f"{server.endpoint} did not return replication rules") from error
     return ReplicationRules(fromstring(body))
 
 

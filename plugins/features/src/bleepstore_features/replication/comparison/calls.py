@@ -78,7 +78,7 @@ async def _page(call: Call, *, repair: bool) -> Json:
         has_more = False
         error = shown(failures.message(fault))
     if repair and (queued := await queue_again(services, target, results.findings)):
-        text = "%s has queued %d versions of %s for the replication target %s again"
+        text = "%s requeued %d versions of %s for replication target %s"
         log.info(text, call.caller, queued, target.bucket_name, target.target)
     following = next((Cursor(target=name) for name in names if name > cursor.target), None)
     following = cursor if has_more else following

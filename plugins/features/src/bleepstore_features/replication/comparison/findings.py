@@ -17,7 +17,9 @@ PENDING = "pending"
 FAILED = "failed"
 UNREADABLE = "unreadable"
 TARGET_ONLY = "target_only"
-DELETE_FIRST = "a BleepStore keeps one copy of a version: delete it at the target by its id, and repair again"
+DELETE_FIRST = (
+    "BleepStore keeps one copy of each version: delete it from the target by version id, and repair again"
+)
 
 
 class Finding(NamedTuple):

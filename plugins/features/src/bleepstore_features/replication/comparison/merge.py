@@ -144,7 +144,7 @@ class Merge:
             await Pacer.of(copies.services).pace()
             page = await copies.list_versions(self._request.prefix, cursor.listing, PAGE)
             if page.following and page.following == cursor.listing:
-                raise unusable("The target repeats a page of ListObjectVersions.")
+                raise unusable("The target repeated a page of ListObjectVersions.")
             listed, self._position = Listed(page, await copies.originals(page.objects)), -1
             while await self._compare_next(listed):
                 if self._must_end():
@@ -242,7 +242,7 @@ class Merge:
         """The finding for a version that is queued, or that the walk of existing versions will queue."""
         target = self._target
         if standing.state == UNSUPPORTED:
-            return finding(FAILED, entry, standing.error, obstacle="no target can get this version")
+            return finding(FAILED, entry, standing.error, obstacle="no target can receive this version")
         if standing.state == replication.FAILED:
             return finding(FAILED, entry, error=standing.error, work=standing.work)
         if standing.state is not None and target.state == REFUSING:

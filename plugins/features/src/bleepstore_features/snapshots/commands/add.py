@@ -13,7 +13,7 @@ from bleepstore_features.snapshots.commands.progress import contents, wait_until
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=whole_bucket, metavar="BUCKET")
-    text = "letters, digits, dots, dashes and underscores; by default a number of 19 digits"
+    text = "letters, digits, dots, dashes and underscores (default: a 19-digit number)"
     parser.add_argument("name", nargs="?", metavar="NAME", help=text)
     add_options(parser)
 

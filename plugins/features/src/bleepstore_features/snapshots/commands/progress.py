@@ -22,11 +22,12 @@ def wait_until_ready(server: BlockingClient, copy: Json, noun: str, *path: str) 
     except CommandFailed as failure:
         if isinstance(failure, Refusal) and failure.status == 404:
             raise CommandFailed(
-                f"the {noun} {copy['name']} was removed before it was finished, or given up because the "
+                f"the {noun} {copy['name']} was removed before it was finished, or abandoned because the "
                 "disk is full or the metadata needs `bleepstore salvage`: see `bleepstore status`"
             ) from failure
         raise CommandFailed(
-            f"the server continues the {noun} {copy['name']}, but its progress cannot be read: {failure}"
+            f"the server is still creating the {noun} {copy['name']}, but its progress cannot be read: "
+            f"{failure}"
         ) from failure
     finally:
         line.show("")

@@ -12,15 +12,15 @@ from bleepstore.user_input.bucket_addresses import whole_bucket
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=whole_bucket, metavar="BUCKET")
-    parser.add_argument("name", metavar="NAME", help="the name or the version of the snapshot")
-    parser.add_argument("--yes", action="store_true", help="do not ask for a confirmation")
+    parser.add_argument("name", metavar="NAME", help="snapshot name or version")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     add_options(parser)
 
 
 def run(options: Namespace) -> int:
     """Remove a snapshot. The exit code is FOUND if the user does not confirm."""
     snapshot = f"{options.bucket}@{options.name}"
-    question = f"Remove the snapshot {snapshot}? Objects that are only in this snapshot are lost."
+    question = f"Remove the snapshot {snapshot}? Objects that exist only in this snapshot will be lost."
     if not options.yes and not confirm(question, f"to remove the snapshot {snapshot}, confirm with --yes"):
         print_error("cancelled; the snapshot was not removed")
         return FOUND

@@ -69,7 +69,7 @@ async def set_policies(request: Request, iam: Iam) -> None:
     """Replace all managed policies of a user or a group. Without a name, remove them."""
     query = request.x.query
     if "policyName" not in query or query.get("isGroup") not in ("true", "false"):
-        text = "The call needs the parameters policyName, and isGroup with true or false."
+        text = "The call requires the parameters policyName and isGroup (true or false)."
         raise MinioError("XMinioAdminInvalidArgument", text)
     holder = Holder("Group" if query["isGroup"] == "true" else "User", request.parameter("userOrGroup"))
     names = _bounded([name.strip() for name in query["policyName"].split(",") if name.strip()])
@@ -113,7 +113,7 @@ async def _association(request: Request, iam: Iam, verb: str) -> tuple[Holder, l
     group = member(content, "group", str)
     names = member(content, "policies", list)
     if bool(user) is bool(group) or not names or not all(isinstance(name, str) for name in names):
-        raise MinioError("XMinioAdminInvalidArgument", "Name one or more policies, and a user or a group.")
+        raise MinioError("XMinioAdminInvalidArgument", "Specify one or more policies, and a user or a group.")
     return Holder("User", user) if user else Holder("Group", group), _bounded(names)
 
 

@@ -67,7 +67,7 @@ def unknown_settings(names: Sequence[str]) -> Problem | None:
 
 def _time(value: msgpack.ExtType) -> datetime | None:
     if value.code != _GO_TIME or len(value.data) != 12:
-        raise damaged("the bucket's creation time is not a time")
+        raise damaged("the bucket's creation time is not a valid timestamp")
     seconds, nanoseconds = struct.unpack(">qI", value.data)
     if not 0 < seconds < 1 << 34:
         return None

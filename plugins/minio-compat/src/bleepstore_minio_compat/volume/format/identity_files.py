@@ -131,7 +131,7 @@ class IdentityFiles:
         if kms_documents.is_encrypted(data):
             data = kms_documents.decrypt(data, "/".join(names), self.kms_key)
         return _json_object(
-            data, f"{path} is not a JSON object; older releases encrypt it with the root keys"
+            data, f"{path} is not a JSON object; older releases encrypt it with the root credentials"
         )
 
 
@@ -151,7 +151,7 @@ def _member(document: dict[str, Any], name: str, kind: type[T], *, optional: boo
     if value is None and optional:
         return kind()
     if not isinstance(value, kind):
-        raise unknown_format(f"the field {name} is missing or has another type")
+        raise unknown_format(f"the field {name} is missing or has the wrong type")
     return value
 
 
@@ -176,7 +176,7 @@ def _expiry(credentials: dict[str, Any]) -> datetime | None:
     except ValueError:
         moment = None
     if moment is None or moment.tzinfo is None:
-        raise unknown_format("the expiration is not a time")
+        raise unknown_format("the expiration is not a valid timestamp")
     return None if moment.year == 1 or moment.timestamp() == 0 else moment
 
 
@@ -214,9 +214,9 @@ def _policy_in_token(token: str, parent: str) -> dict[str, Any]:
     except ValueError:
         raise damaged("the token is not a JWT with a policy in Base64") from None
     if claims.get("parent") != parent:
-        raise damaged("the token names another parent")
+        raise damaged("the token refers to a different parent")
     if claims.keys() & _CLAIMS_OF_PROVIDERS:
-        raise unknown_format("the token is from a sign-in by LDAP or OpenID")
+        raise unknown_format("the token is from an LDAP or OpenID sign-in")
     if not policy and claims.get("sa-policy") == "inherited-policy":
         return {}
     return _json_object(policy, "the policy in the token is missing or not a JSON object")
@@ -224,7 +224,7 @@ def _policy_in_token(token: str, parent: str) -> dict[str, Any]:
 
 def _group(_: str, document: dict[str, Any]) -> Group:
     if "members" not in document:
-        raise unknown_format("the field members is missing")
+        raise unknown_format("the members field is missing")
     return Group(_is_enabled(document), _texts(document, "members"))
 
 

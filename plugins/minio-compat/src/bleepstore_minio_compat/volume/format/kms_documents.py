@@ -28,7 +28,7 @@ def is_encrypted(data: bytes) -> bool:
 def decrypt(data: bytes, path: str, kms_key: bytes | None) -> bytes:
     """Decrypt the document at `path`, relative to the root of the volume. Raises `UnreadableError`."""
     if kms_key is None:
-        raise UnreadableError(Reason.ENCRYPTED, "MinIO had a KMS")
+        raise UnreadableError(Reason.ENCRYPTED, "MinIO used a KMS")
     end = _START + int.from_bytes(data[1:_START], "little")
     context = json.dumps({".minio.sys": path}, separators=(",", ":"), ensure_ascii=False).encode()
     try:

@@ -123,7 +123,7 @@ def parse_fs_json(version: Version, data: bytes) -> Version:
     except (ValueError, RecursionError):
         raise damaged("it is not JSON") from None
     if (number := member(fields, "version", str)) not in _VERSIONS:
-        raise unknown_format(f"it has the version {number[:80]!r}")
+        raise unknown_format(f"it has version {number[:80]!r}")
     stored = map_member(fields, "meta", str)
     internal = {name for name in stored if name.lower().startswith(internal_keys.PREFIX)}
     internal_keys.require_plain_data({name.lower(): b"" for name in internal})

@@ -53,11 +53,11 @@ class Values:
         try:
             return read()
         except (msgpack.UnpackException, ValueError, OverflowError):
-            raise damaged(f"{self._name} is cut short or is not valid MessagePack") from None
+            raise damaged(f"{self._name} is truncated or is not valid MessagePack") from None
 
     def end(self) -> None:
         if self.offset != len(self._data):
-            raise damaged(f"{self._name} has bytes after its end")
+            raise damaged(f"{self._name} has trailing bytes")
 
 
 def unpack(data: bytes, expected: type[T], name: str) -> T:

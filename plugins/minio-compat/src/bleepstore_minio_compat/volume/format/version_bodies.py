@@ -87,7 +87,7 @@ def _fields(entry: xl_meta.Entry) -> dict[str, Any]:
     """
     body = unpack(entry.body, dict, "the body of a version")
     if member(body, "Type", int) != entry.type:
-        raise damaged("header and body of a version have different types")
+        raise damaged("a version's header and body have different types")
     if entry.type not in _BODY_NAMES:
         raise unknown_format(f"a version has type {entry.type}")
     if entry.flags & ~(_FREE | _USES_DATA_FOLDER | _INLINE):
@@ -95,9 +95,9 @@ def _fields(entry: xl_meta.Entry) -> dict[str, Any]:
     _refuse_unknown("field", body.keys() - {"Type", "v", _BODY_NAMES[entry.type]})
     fields = member(body, _BODY_NAMES[entry.type], dict)
     if (member(fields, "ID", bytes), member(fields, "MTime", int)) != (entry.id, entry.time_ns):
-        raise damaged("header and body of a version have different ids or times")
+        raise damaged("a version's header and body have different ids or times")
     if not 0 < entry.time_ns < 1 << 63:
-        raise damaged("the time of a version is out of range")
+        raise damaged("a version's timestamp is out of range")
     return fields
 
 
@@ -111,7 +111,7 @@ def _require_one_drive(entry: xl_meta.Entry, fields: Mapping[str, object]) -> No
     data = member(fields, "EcM", int)
     # Zeros: a newer release rewrote the header of an older one.
     if entry.drives not in ((), (0, 0), (parity, data)):
-        raise damaged("header and body of the version have different numbers of drives")
+        raise damaged("the version's header and body have different numbers of drives")
     if (parity, data) != (0, 1):
         raise UnreadableError(Reason.SEVERAL_DRIVES, f"the data is spread over {parity + data} drives")
     for name, expected in _LAYOUT.items():
@@ -125,7 +125,7 @@ def _parts(fields: Mapping[str, object]) -> tuple[Part, ...]:
     if not numbers or numbers != sorted(set(numbers)) or numbers[0] < 1 or numbers[-1] > MAX_PARTS:
         raise damaged("the part numbers are not valid")
     if len(sizes) != len(numbers) or min(sizes) < 0 or sum(sizes) != member(fields, "Size", int):
-        raise damaged("the sizes of the parts do not add up to the size of the version")
+        raise damaged("the part sizes do not add up to the version's size")
     # Older releases write -1 for an upload from a form.
     uploaded_sizes = list_member(fields, "PartASizes", int)
     if uploaded_sizes not in (sizes, [-1]) or any(list_member(fields, "PartIdx", bytes)):
@@ -139,7 +139,7 @@ def _is_multipart(version: Version) -> bool:
         detail = f"the ETag {version.etag[:80]!r} is not an MD5 of {len(version.parts)} part(s)"
         raise UnreadableError(Reason.NOT_VERIFIABLE, detail)
     if not match[1] and version.parts[0].number != 1:
-        raise damaged("the only part of a single upload does not have the number 1")
+        raise damaged("the only part of a single upload is not number 1")
     return bool(match[1])
 
 
@@ -180,7 +180,7 @@ def _parse_checksum(data: bytes, uploaded_parts: int) -> Checksum | None:
         raise unknown_format(f"the version has a checksum of type {flags}")
     algorithm, size = _ALGORITHMS[algorithm_flag]
     if len(data) < size:
-        raise damaged("the checksum of the version is cut short")
+        raise damaged("the version's checksum is truncated")
     value = base64.b64encode(data[:size]).decode()
     if not flags & _MULTIPART or flags & _FULL_OBJECT or algorithm == "CRC64NVME":
         return Checksum(algorithm, value)
@@ -196,4 +196,4 @@ def _varint(data: bytes) -> tuple[int, bytes]:
         value |= (byte & 0x7F) << (7 * index)
         if byte < 0x80:
             return value, data[index + 1 :]
-    raise damaged("the checksum of the version is cut short")
+    raise damaged("the version's checksum is truncated")

@@ -56,7 +56,7 @@ def _mismatch(version: Version, actual: str) -> UnreadableError:
     """
     detail = f"the data has the ETag {actual} instead of {version.etag}"
     if version.multipart:
-        return damaged(f"{detail}, which is also the case if MinIO ran with --no-compat")
+        return damaged(f"{detail}, which also happens if MinIO ran with --no-compat")
     if UUID(version.etag).version == 4:
         return UnreadableError(
             Reason.NOT_VERIFIABLE, f"{detail}: MinIO ran with --no-compat, or it is damaged"
@@ -88,7 +88,7 @@ def _without_hashes(file: BinaryIO, part: Part) -> Iterator[bytes]:
         file.seek(_HASH_SIZE, io.SEEK_CUR)
         block = file.read(size)
         if len(block) != size:
-            raise damaged(f"part.{part.number} became shorter while it was read")
+            raise damaged(f"part.{part.number} was truncated while being read")
         yield block
 
 

@@ -98,7 +98,7 @@ def _open_folder(root: Path, names: Sequence[str]) -> Iterator[int]:
 
 def _require(name: str, folder: int, expected: int) -> None:
     if name in ("", ".", "..") or "/" in name or "\0" in name:
-        raise UnreadableError(Reason.INACCESSIBLE, f"{name!r} is not the name of a file")
+        raise UnreadableError(Reason.INACCESSIBLE, f"{name!r} is not a valid file name")
     actual = stat.S_IFMT(os.lstat(name, dir_fd=folder).st_mode)
     if actual != expected:
         raise wrong_type(name, actual)

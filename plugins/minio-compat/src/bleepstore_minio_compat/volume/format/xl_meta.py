@@ -100,7 +100,7 @@ def _entries(data: bytes) -> list[Entry]:
         raise damaged("two versions have the same id")
     times = [entry.time_ns for entry in entries]
     if times != sorted(times, reverse=True):
-        raise damaged("the versions are not in the order of their times")
+        raise damaged("the versions are not in chronological order")
     return entries
 
 

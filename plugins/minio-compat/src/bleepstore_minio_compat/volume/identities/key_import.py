@@ -51,7 +51,7 @@ class NewKey:
         if key.problem is not None:
             return cls.without_permissions(key, f"its policy is unreadable ({key.problem})")
         if others := set(key.groups).difference(groups):
-            return cls.without_permissions(key, f"it is in the group {min(others)}, and its user is not")
+            return cls.without_permissions(key, f"it is in the group {min(others)}, but its user is not")
         try:
             policy = with_all_denies(stored_policy(key.policy), has_dialect=has_dialect)
         except S3Error as error:
@@ -59,7 +59,10 @@ class NewKey:
         if is_user_complete:
             return cls(key, policy)
         return cls(
-            key, policy, f"the rules of its user {key.parent} are incomplete", "enable it after its user"
+            key,
+            policy,
+            f"the rules of its user {key.parent} are incomplete",
+            "enable it after enabling its user",
         )
 
     @classmethod
@@ -141,7 +144,7 @@ class KeyImport:
             or await self._store.has_other_secret(new.key)
         ):
             self._outcomes.differs(
-                new.label, "it exists here with another secret key, policy, expiry or status"
+                new.label, "it already exists with a different secret key, policy, expiry or status"
             )
         elif new.cause:
             new.report(self._outcomes)
@@ -162,7 +165,9 @@ class KeyImport:
         A later import moves the key to its user, if it can.
         """
         remedy = remedy or "remove it with `mc admin user svcacct rm`, and add it to the right user"
-        new = NewKey.without_permissions(key, f"{cause}, so the user {ORPHANS} has the key", remedy)
+        new = NewKey.without_permissions(
+            key, f"{cause}, so the access key is assigned to the user {ORPHANS}", remedy
+        )
         if await self._store.owner(key.access_key) == ORPHANS:
             new.report(self._outcomes)
         else:

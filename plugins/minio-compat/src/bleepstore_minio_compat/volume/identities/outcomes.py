@@ -9,7 +9,8 @@ from bleepstore.imports import IdentityResult
 from bleepstore_minio_compat.volume.format import Problem, Reason
 
 _REMEDIES = {
-    Reason.ENCRYPTED: "set MINIO_KMS_SECRET_KEY as for MinIO and import again, or create it with `mc admin`",
+    Reason.ENCRYPTED: "set MINIO_KMS_SECRET_KEY to the value that MinIO used and import again, or create it "
+    "with `mc admin`",
     Reason.INACCESSIBLE: "give this user access to the real files, and import again",
 }
 _OTHER_REMEDY = "restore its files and import again, or create it with `mc admin`"

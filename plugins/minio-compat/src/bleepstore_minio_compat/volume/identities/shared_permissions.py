@@ -60,7 +60,7 @@ class SharedPermissions:
                 self._outcomes.unreadable(f"group {name}", group)
                 if name == ALL or self._may_deny(attached):
                     self._fault_of_all = (
-                        f"it may be in the unreadable group {name}, whose denies would be lost"
+                        f"it may be in the unreadable group {name}, whose Deny statements would be lost"
                     )
                 continue
             for member in dict.fromkeys(group.members):
@@ -82,7 +82,7 @@ class SharedPermissions:
     async def policies_for(self, attached: list[str] | Problem, causes: list[str]) -> list[str]:
         """The policies to attach, with the guard if there are ``causes``. It adds causes. Raises S3Error."""
         if isinstance(attached, Problem):
-            causes.append(f"the list of its policies is unreadable ({attached})")
+            causes.append(f"its policy list is unreadable ({attached})")
             attached = []
         names = [name for name in attached if await self._is_usable(name)]
         for name in attached:
@@ -112,7 +112,7 @@ class SharedPermissions:
         check_name(name, kind, INVALID)
         if (other := self._names.setdefault((kind, name.lower()), stored or name)) != name:
             raise S3Error(
-                "InvalidRequest", f"the {kind} {other} has the same name, because names ignore case"
+                "InvalidRequest", f"the {kind} {other} has the same name, because names are case-insensitive"
             )
 
     async def _is_usable(self, name: str) -> bool:
@@ -135,7 +135,7 @@ class SharedPermissions:
             self._outcomes.refused(label, error.message)
             return False
         if is_new is None:
-            self._outcomes.differs(label, "it exists here with another content")
+            self._outcomes.differs(label, "it already exists with different content")
         elif is_new:
             self._outcomes.imported(label)
         else:
@@ -166,7 +166,7 @@ class SharedPermissions:
         if existing is None:
             await self._store.write(partial(self._create_group, name, policies, is_disabled=is_disabled))
         elif (existing["Policies"], bool(existing["Disabled"])) != (set(policies), is_disabled):
-            self._outcomes.differs(label, "it exists here with other policies or another status")
+            self._outcomes.differs(label, "it already exists with different policies or a different status")
             return False
         if existing is None or causes:
             self._outcomes.imported(label, ", ".join(causes), REMEDY)

@@ -60,7 +60,7 @@ async def import_identities(
     for name, user in users.items():
         own = by_parent.pop(name, [])
         for key in await importer.import_user(user, own) if user else own:
-            await keys.import_as_orphan(key, f"its user {name} was here before or cannot be imported")
+            await keys.import_as_orphan(key, f"its user {name} already existed or cannot be imported")
     for parent, own in by_parent.items():
         remedy = f"if it is the root user, import again with MINIO_ROOT_USER={parent} and its password"
         for key in own:
@@ -78,7 +78,7 @@ def _valid_keys(kind: str, stored: dict[str, Key | Problem], outcomes: Outcomes)
             outcomes.unreadable(f"{kind} {name}", key)
         elif key.expires is not None and key.expires.timestamp() <= time.time():
             outcomes.note(
-                "expired", f"{kind} {name}", f"it ended at {format_time(key.expires)}, and is not imported"
+                "expired", f"{kind} {name}", f"it expired at {format_time(key.expires)}, and is not imported"
             )
         else:
             keys[name] = key
@@ -89,15 +89,13 @@ async def _prepare_key_file(store: StoreIam, outcomes: Outcomes) -> bool:
     """Create the key file if necessary, and return whether secret keys can be stored."""
     try:
         if not (fault := await store.key_file_fault()) and (path := store.create_key_file()):
-            text = (
-                "it protects the secret keys of users: keep a copy, unless your backups at a URL include it"
-            )
+            text = "it protects users' secret keys: keep a copy, unless your backups at a URL include it"
             outcomes.note("key file", str(path), text)
     except OSError as error:
         fault = str(error)
     if fault:
         outcomes.refused(
-            "all users", f"{fault}; import again with the configuration and the variables of the server"
+            "all users", f"{fault}; import again with the server's configuration and environment variables"
         )
     return not fault
 
@@ -158,7 +156,9 @@ class UserImport:
             self._outcomes.refused(f"user {name}", error.message)
             return keys
         if existing is not None and not await self._is_same(user, policies, groups, existing):
-            self._outcomes.differs(f"user {name}", "it exists here with other keys, rights or status")
+            self._outcomes.differs(
+                f"user {name}", "it already exists with different access keys, permissions or status"
+            )
         elif existing is None or causes:
             self._outcomes.imported(f"user {name}", ", ".join(causes), REMEDY)
         else:

@@ -162,7 +162,7 @@ class EncryptionTests(KitBase):
         """The old bytes are deleted when no copy has them."""
         store, bucket = encrypting, await encrypting.make_bucket()
         if not self.inline:
-            pytest.skip("the engine takes no inline bytes")
+            pytest.skip("the engine does not store inline data")
         await store.put(bucket, "k", data=b"plain", blob="old")
         await store.copy(bucket, "copy", await store.object(bucket, "k"))
         for key, left in (("k", b"plain"), ("copy", None)):

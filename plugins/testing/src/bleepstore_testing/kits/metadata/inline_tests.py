@@ -14,7 +14,7 @@ class InlineTests(KitBase):
     async def keeps_bytes(self, make_engine: MakeEngine) -> None:
         """Skip tests if ``inline`` of the class is false, which another test compares with the engine."""
         if not self.inline:
-            pytest.skip("the engine takes no inline bytes")
+            pytest.skip("the engine does not store inline data")
 
     @pytest.mark.usefixtures("keeps_bytes")
     async def test_inline_bytes_are_read_when_they_are_asked_for(self, store: Store) -> None:

@@ -381,7 +381,7 @@ class KitBase:
     @pytest.fixture
     def make_engine(self) -> MakeEngine:
         """Override this: a callable that makes an engine, not started, over the same data each time."""
-        raise NotImplementedError("a class that inherits the kit has a fixture make_engine")
+        raise NotImplementedError("the test class must define a fixture named make_engine")
 
     @pytest.fixture
     async def store(self, make_engine: MakeEngine) -> AsyncIterator[Store]:

@@ -39,7 +39,7 @@ def refused(code: str, status: int | None = None) -> Iterator[dict[str, Any]]:
         if found != code or number != (status or number):
             if says_missing(error):
                 raise Missing(missing(error)) from error
-            message = f"{error.operation_name} answered {found} {number}, expected {expected}"
+            message = f"{error.operation_name} returned {found} {number}, expected {expected}"
             raise AssertionError(message) from error
     else:
         raise AssertionError(f"expected {code}, but the request succeeded")

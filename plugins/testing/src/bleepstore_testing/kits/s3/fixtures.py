@@ -87,7 +87,7 @@ def other(make_client: Callable[..., Client], target: Target) -> Client:
     return make_client(target.second)
 
 
-NO_SECOND = "needs a second account of the server"
+NO_SECOND = "needs a second account on the server"
 
 
 @pytest.fixture(scope="session")
@@ -103,7 +103,7 @@ def unprivileged(s3: Client, other: Client, make_bucket: MakeBucket) -> None:
         s3.head_bucket(Bucket=make_bucket(other))
     except ClientError:
         return
-    pytest.skip("the first account administers the server: test with two others")
+    pytest.skip("the root account administers the server: test with two others")
 
 
 @pytest.fixture(scope="session")

@@ -103,9 +103,9 @@ def run(
     if code == pytest.ExitCode.NO_TESTS_COLLECTED:
         raise CannotRun(f"-k {expression} selects no test")
     if code == pytest.ExitCode.USAGE_ERROR:
-        raise CannotRun(f"-k {expression} is not a valid expression of pytest")
+        raise CannotRun(f"-k {expression} is not a valid pytest expression")
     if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.INTERRUPTED):
-        raise CannotRun(f"pytest ended with {code}:\n{printed.getvalue()[-4000:]}")
+        raise CannotRun(f"pytest exited with {code}:\n{printed.getvalue()[-4000:]}")
     return recorder.report
 
 

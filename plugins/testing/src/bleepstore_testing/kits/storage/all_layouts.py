@@ -61,7 +61,7 @@ class StorageKit(ReadingTests):
     @pytest.fixture
     def make_backend(self) -> StorageFactory:
         """Return a function that creates a backend; all these backends have the same stored data."""
-        raise NotImplementedError("override the fixture make_backend in the class of your tests")
+        raise NotImplementedError("override the make_backend fixture in your test class")
 
     def traces(self, storage: StorageBackend) -> Collection[str]:
         """Names of everything that is stored now, published or not; empty if tests cannot list it."""

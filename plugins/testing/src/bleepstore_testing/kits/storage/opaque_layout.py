@@ -31,7 +31,7 @@ class OpaqueStorageKit(StorageKit):
 
     def test_capability_scrub_has_its_tests(self, make_backend: StorageFactory) -> None:
         if make_backend().capabilities.scrub and not hasattr(self, "test_backend_has_the_capability_scrub"):
-            pytest.skip("the methods for scrub may be wrong: inherit ScrubbedStorageKit")
+            pytest.skip("the scrub methods may be wrong: inherit ScrubbedStorageKit")
 
     def test_new_names_are_new_and_hexadecimal(self, make_backend: StorageFactory) -> None:
         backend = make_backend()
@@ -105,7 +105,7 @@ class OpaqueStorageKit(StorageKit):
                 with contextlib.suppress(BlobMissing):
                     await (await again.open(blob)).close()
                     found.append(how)
-            assert not found, f"there again after reopening: {', '.join(found)}"
+            assert not found, f"reappeared after reopening: {', '.join(found)}"
             await self.expect_traces(again, before)
 
     async def test_blob_that_never_was_is_found_missing_when_opened(self, storage: StorageBackend) -> None:

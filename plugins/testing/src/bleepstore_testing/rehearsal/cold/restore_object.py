@@ -57,7 +57,7 @@ async def restore_object(x: Exchange) -> Reply:
 
 def _days(request: RestoreRequest) -> int:
     if request.days is None:
-        raise S3Error("MalformedXML", "RestoreRequest must have the element Days.")
+        raise S3Error("MalformedXML", "RestoreRequest must contain a Days element.")
     if not 1 <= request.days <= MAX_DAYS:
         raise invalid_argument(f"Days must be between 1 and {MAX_DAYS}.", "Days", str(request.days))
     return request.days

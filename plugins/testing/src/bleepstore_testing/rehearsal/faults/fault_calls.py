@@ -26,7 +26,9 @@ async def create_fault(call: Call) -> Json:
     faults = ActiveFaults.of(call.services)
     fault = read_fault(call.content, services)
     if len(faults) >= MAX_FAULTS:
-        message = f"A server has at most {MAX_FAULTS} faults and holds: remove those that you no longer need."
+        message = (
+            f"A server can have at most {MAX_FAULTS} faults and holds: remove those that you no longer need."
+        )
         raise AdminError("InvalidArgument", message)
     active = ActiveFault(services.new_id(), fault, RequestLog.of(services).position)
     faults[active.id] = active
@@ -73,7 +75,7 @@ def _seconds(text: str) -> float:
             return seconds
     except ValueError:
         pass
-    raise AdminError("InvalidArgument", f"wait must be 0 to {MAX_WAIT} seconds.")
+    raise AdminError("InvalidArgument", f"wait must be between 0 and {MAX_WAIT} seconds.")
 
 
 def _shown(active: ActiveFault) -> Json:

@@ -68,7 +68,7 @@ def _operations(value: object, services: Services) -> list[Operation]:
     """The operations with these names or aliases."""
     names = [value] if isinstance(value, str) else value
     if not (isinstance(names, list) and names and all(isinstance(name, str) for name in names)):
-        raise _invalid("operation must be a name, or a list of at least one name.")
+        raise _invalid("operation must be a name or a non-empty list of names.")
     rows = {row.name: row for row in services.shared[OperationTable].rows}
     return [rows.get(name) or _of_iam(name) for name in sorted(recorded_operations(services, names))]
 
@@ -79,7 +79,7 @@ def _of_iam(name: str) -> Operation:
     for service, actions in ACTIONS.items():
         if name in actions:
             return operation_of(service, name, "POST")
-    raise _invalid(f"{name} is an operation of S3 Control. Faults apply only to S3, IAM and STS.")
+    raise _invalid(f"{name} is an S3 Control operation. Faults apply only to S3, IAM and STS.")
 
 
 def _check_value(name: str, value: object) -> None:
@@ -90,7 +90,7 @@ def _check_value(name: str, value: object) -> None:
         if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value <= _NUMBERS[name]:
             raise _invalid(f"{name} must be a number greater than 0 and at most {_NUMBERS[name]}.")
         if name == "bandwidth" and value < 1:
-            raise _invalid("bandwidth must be at least 1 byte a second.")
+            raise _invalid("bandwidth must be at least 1 byte per second.")
     elif name in _CHOICES:
         if value not in _CHOICES[name]:
             raise _invalid(f"{name} must be {' or '.join(map(repr, _CHOICES[name]))}.")
@@ -134,7 +134,7 @@ def _check_error(fault: Fault, operations: Sequence[Operation]) -> None:
     for service in {operation.service for operation in operations} or {"s3"}:
         if fault.error not in (InjectedError if service == "s3" else InjectedIamError).codes:
             name = "S3" if service == "s3" else "IAM and STS"
-            raise _invalid(f"{fault.error} is not an error code of {name}.")
+            raise _invalid(f"{fault.error} is not an error code for {name}.")
     if fault.error == "NotModified" and fault.when == "body":
         raise _invalid("NotModified has no error document, so when='body' cannot send it.")
 
@@ -146,13 +146,13 @@ def _check_operation(fault: Fault, operation: Operation) -> None:
     if fault.when == "body" and name not in ERROR_IN_BODY:
         raise _invalid(f"when='body' does not apply to {name}, only to {', '.join(sorted(ERROR_IN_BODY))}.")
     if fault.bucket is not None and operation.scope is Scope.SERVICE:
-        raise _invalid(f"bucket does not apply to {name}, which names no bucket.")
+        raise _invalid(f"bucket does not apply to {name}, which takes no bucket.")
     has_key = operation.scope is Scope.OBJECT or operation.per_key or name in WITH_PREFIX
     if fault.key is not None and not has_key:
-        raise _invalid(f"key does not apply to {name}, which names no key.")
+        raise _invalid(f"key does not apply to {name}, which takes no key.")
     for effect in _ON_BODIES:
         if getattr(fault, effect) is not None and operation.service != "s3":
-            raise _invalid(f"{effect} does not apply to {name}, only to operations of S3.")
+            raise _invalid(f"{effect} does not apply to {name}, only to S3 operations.")
         if getattr(fault, effect) is not None and operation.method in ("HEAD", "DELETE"):
             raise _invalid(f"{effect} does not apply to {name}, which has no body.")
     for effect in _ON_REPLIES:

@@ -284,7 +284,7 @@ def test_lock_needs_no_digest_of_the_body(s3, make_client, locked):
     except ClientError as error:
         if error.response["Error"]["Code"] != "InvalidRequest":
             raise
-        pytest.skip("the server wants a digest with every lock, as AWS does")
+        pytest.skip("the server requires a digest with every lock, as AWS does")
     assert s3.head_object(Bucket=locked, Key="k")["ObjectLockMode"] == "GOVERNANCE"
 
 
