@@ -90,5 +90,7 @@ def test_import_ignores_system_files_that_appeared_in_an_export(store):
     (exported / "photos/.DS_Store").write_bytes(b"of Finder")
     shutil.rmtree(store.data)
     strew(store.data)
-    assert "skipped because" not in store.run("import", store.data, exported)
+    imported = store.run("import", store.data, exported)
+    assert "skipped because" not in imported
+    assert "skipped, as" not in imported
     assert store.objects(store.data) == FILES
