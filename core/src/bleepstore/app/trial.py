@@ -1,4 +1,4 @@
-"""Keeps a store that ``restore --trial`` has created from changing anything outside (``specs/trials.md``).
+"""Keeps a store that ``restore --trial`` has created from changing anything outside (``specs/backup.md#test-restores``).
 
 Other stores do not import this module.
 """
