@@ -70,7 +70,7 @@ class ConsoleServer(ABC):
         return Client(self.transport(request), access_key, secret_key, self.region, user_agent=USER_AGENT)
 
     def default_keys(self) -> tuple[str, Secret] | None:
-        """The documented key pair, if the server has it: on this machine, a click signs in."""
+        """The default credentials, if the server uses them. The sign-in page then offers them."""
         return None
 
     def access_caveats(self, access_key: str, secret_key: Secret) -> list[str]:

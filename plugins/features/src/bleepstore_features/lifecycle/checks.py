@@ -133,7 +133,7 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
         if storage_class in ARCHIVE_CLASSES and not archives:
             raise S3Error("NotImplemented", f"Transition to {storage_class}: {COLD_CLASSES}")
         if not classes:
-            raise S3Error("NotImplemented", "Transitions are not implemented for gateways.")
+            raise S3Error("NotImplemented", "Transitions are not implemented for gateways or served folders.")
         minimum = MIN_DAYS.get(storage_class or "", 0)
         if days is not None and not minimum <= days <= MAX_DAYS:
             raise _invalid(
