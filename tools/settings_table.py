@@ -1,6 +1,6 @@
 """Generates the tables of all settings in ``docs/reference/settings.md``.
 
-``python tools/settings_table.py`` writes them between two marks in the page. The source is the JSON Schema,
+``python tools/settings_table.py`` writes them between two markers in the page. The source is the JSON Schema,
 which ``bleepstore config schema`` generates from the dataclasses of the core and of the plugins.
 """
 
@@ -54,7 +54,7 @@ def _table(path: str, section: Json) -> Iterator[str]:
 
 
 def _entries(path: str, setting: Json) -> Iterator[str]:
-    """The settings of the entries of a list."""
+    """The settings of each list entry."""
     item = setting.get("items", {})
     for kind in (item, *item.get("anyOf", ()), *([setting] if path == "groups[]" else ())):
         entry = kind if _is_section(kind) else kind.get("additionalProperties")
@@ -64,7 +64,7 @@ def _entries(path: str, setting: Json) -> Iterator[str]:
 
 
 def _targets(path: str, setting: Json) -> Iterator[str]:
-    """The settings of notification targets: those that all have, then those of each type."""
+    """The settings of notification targets: the common ones first, then a table for each type."""
     target = setting.get("additionalProperties")
     if not isinstance(target, dict) or "allOf" not in target:
         return
@@ -73,14 +73,14 @@ def _targets(path: str, setting: Json) -> Iterator[str]:
     for kind in target["allOf"]:
         name = kind["if"]["properties"]["type"]["const"]
         own = kind["then"]
-        yield from (f"Entries with `type: {name}` also have these:", "")
+        yield from (f"Entries with `type: {name}` also have these settings:", "")
         settings = {name: item for name, item in own["properties"].items() if item is not True}
         yield from _rows(settings, own.get("required", ()))
 
 
 def _rows(settings: Json, required: object) -> Iterator[str]:
     assert isinstance(required, list | tuple)
-    yield from ("| setting | default | |", "|---|---|---|")
+    yield from ("| setting | default | description |", "|---|---|---|")
     for name, item in settings.items():
         default = "required" if name in required else _default(item)
         yield f"| `{name}` | {default} | {_sentence(item)} |"

@@ -60,7 +60,7 @@ async def test_other_kinds_of_keys_bind_context(vault, options):
     arn = await provider.describe(vault.create_key(**options))
     wrapped = await provider.wrap(arn, KEY, CONTEXT)
     assert await provider.unwrap(arn, wrapped, CONTEXT) == KEY
-    with pytest.raises(KeyUnavailable, match="answers 400 for transit/decrypt/"):
+    with pytest.raises(KeyUnavailable, match="returned 400 for transit/decrypt/"):
         await provider.unwrap(arn, wrapped, {})
 
 
@@ -97,7 +97,7 @@ async def test_key_outside_of_policy_is_unknown(vault):
 
 async def test_missing_permission_is_reported_with_path(vault):
     token, name = vault.create_token('path "transit/keys/*" { capabilities = ["read"] }'), vault.create_key()
-    with pytest.raises(KeyUnavailable, match=f"answers 403 for transit/encrypt/{name}: .*permission denied"):
+    with pytest.raises(KeyUnavailable, match=f"returned 403 for transit/encrypt/{name}: .*permission denied"):
         await provider_of(vault, token).wrap(ARN + name, KEY, CONTEXT)
 
 

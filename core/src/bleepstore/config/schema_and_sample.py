@@ -39,8 +39,8 @@ SECTION = ["object", "null"]
 SWITCH = {"type": [*SECTION, "boolean", "string"], "pattern": f"^(on|off|{REFERENCE})$"}
 """A section with the setting ``enabled``, which ``NAME: off`` turns off. Not all editors read it as false."""
 _INTRO = """\
-# The configuration of a BleepStore server. All settings are optional. The commented lines show the defaults.
-# Environment variables have priority: BLEEPSTORE_SERVER_PORT sets server.port. To read the value from a
+# BleepStore server configuration. All settings are optional. Commented-out lines show the defaults.
+# Environment variables take precedence: BLEEPSTORE_SERVER_PORT sets server.port. To read the value from a
 # file, set BLEEPSTORE_SERVER_PORT_FILE to its path. A value "${NAME}" or "${NAME:-default}" in this file is
 # taken from the variable NAME.
 """

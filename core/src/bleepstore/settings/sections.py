@@ -65,15 +65,13 @@ class UserSettings(HashableValue):
 
     access_key: str = setting(REQUIRED, "Access key id.")
     secret_key: Secret = setting(REQUIRED, "Secret access key.")
-    user_id: str = setting("", "Canonical id. By default 64 hexadecimal digits derived from the access key.")
-    display_name: str = setting("", "Name shown in owners and grants. By default the access key.")
-    email: str = setting("", "E-mail address by which an ACL can name the account.")
-    quota: ByteSize | None = setting(
-        None, "Maximum size of all buckets of the account together, such as 50GiB."
+    user_id: str = setting(
+        "", "Canonical user id. Defaults to 64 hexadecimal digits derived from the access key."
     )
-    max_objects: int | None = setting(
-        None, "Maximum number of objects in all buckets of the account together."
-    )
+    display_name: str = setting("", "Name shown in owners and grants. Defaults to the access key.")
+    email: str = setting("", "Email address by which an ACL can refer to the account.")
+    quota: ByteSize | None = setting(None, "Maximum total size of the account's buckets, such as 50GiB.")
+    max_objects: int | None = setting(None, "Maximum total number of objects in the account's buckets.")
 
     def __post_init__(self) -> None:
         """Check the quota. Raises ValueError."""
@@ -87,15 +85,18 @@ class AuthSettings(HashableValue):
     The first account administers the server. ``access_key`` to ``email`` are about it.
     """
 
-    access_key: str = setting(DEFAULT_ACCESS_KEY, "Access key id of the first account.")
+    access_key: str = setting(DEFAULT_ACCESS_KEY, "Access key id of the root account.")
     secret_key: Secret = setting(
-        lambda: DefaultSecret(DEFAULT_SECRET_KEY), "Secret access key of the first account."
+        lambda: DefaultSecret(DEFAULT_SECRET_KEY),
+        "Secret access key of the root account. If no credentials are configured, the public defaults work "
+        "only from this machine. Configured credentials work from any machine that can connect, even if they "
+        "equal the defaults.",
     )
     user_id: str = setting(
-        "", "Canonical id of the first account. By default the id that was recorded in the store."
+        "", "Canonical user id of the root account. Defaults to the id recorded in the store."
     )
-    display_name: str = setting("", "Display name of the first account. By default the access key.")
-    email: str = setting("", "E-mail address of the first account.")
+    display_name: str = setting("", "Display name of the root account. Defaults to the access key.")
+    email: str = setting("", "Email address of the root account.")
     users: tuple[UserSettings, ...] = setting(
         (),
         "Additional accounts: a list of {access_key, secret_key, user_id, display_name, email, quota, "
@@ -103,19 +104,19 @@ class AuthSettings(HashableValue):
     )
     key_file: Path | None = setting(
         None,
-        "File with the key from which the secret keys of users are derived. By default DIR.key next to the "
-        "data directory DIR, created with the first access key of a user; with `bleepstore server`, "
-        "DIR/users.key. Keep a copy, unless your backups at a URL include it (backup.include_keys).",
+        "File with the key from which users' secret keys are derived. Defaults to DIR.key next to the data "
+        "directory DIR (DIR/users.key with `bleepstore server`), created when a user first gets an access "
+        "key. Keep a copy, unless your backups to a URL include it (backup.include_keys).",
     )
     acls: Literal["enabled", "disabled"] = setting(
         "enabled",
-        "'disabled': ACLs grant nothing, and the owner of a bucket owns all its objects (BucketOwnerEnforced "
-        "of AWS).",
+        "'disabled': ACLs grant nothing, and a bucket's owner owns all its objects (AWS's "
+        "BucketOwnerEnforced).",
     )
     legacy_sigv2: Literal["off", "presigned", "all"] = setting(
         "presigned",
         "Where Signature Version 2 is accepted. 'presigned': in presigned URLs and forms, as boto3 and the "
-        "AWS CLI create them in us-east-1. 'all': in headers too. 'off': nowhere.",
+        "AWS CLI create them in us-east-1. 'all': also in headers. 'off': nowhere.",
     )
 
 
@@ -123,11 +124,11 @@ class AuthSettings(HashableValue):
 class MetadataSettings(HashableValue):
     """Section ``metadata``. The settings of an engine are in ``metadata.NAME``."""
 
-    engine: str = setting("sqlite", "Name of the metadata engine: sqlite, raft, or an engine of a plugin.")
+    engine: str = setting("sqlite", "Name of the metadata engine: sqlite, raft, or one provided by a plugin.")
     durability: Literal["full", "relaxed"] = setting(
         "full",
-        "'full': a write that was answered with 200 survives a power cut. 'relaxed': it survives only a "
-        "crash of the process.",
+        "'full': an acknowledged write survives a power failure. 'relaxed': it survives only a process "
+        "crash.",
     )
 
 
@@ -136,7 +137,7 @@ class StorageSettings(HashableValue):
     """Section ``storage``. The settings of a backend are in ``storage.NAME``."""
 
     backend: str = setting(
-        "local", "Name of the storage backend: local, files, aws, gcp, azure, or a backend of a plugin."
+        "local", "Name of the storage backend: local, files, aws, gcp, azure, or one provided by a plugin."
     )
     inline_limit: int = setting(
         64 * 1024,
@@ -145,19 +146,19 @@ class StorageSettings(HashableValue):
     replicas: int = setting(2, "Number of nodes in a cluster that keep a copy of each file.")
     sync: int = setting(
         2,
-        "Number of copies in a cluster that must be durable before a write is answered. With fewer nodes, "
-        "each node must have one.",
+        "Number of copies in a cluster that must be durable before a write is acknowledged. If the cluster "
+        "has fewer nodes, every node must have a copy.",
     )
     encrypted_at_rest: bool = setting(
         False,
-        "Declares that the disk is encrypted. Replies then have x-amz-server-side-encryption: AES256, and "
-        "the server does not encrypt such uploads again, unless it has a root key.",
+        "Declares that the disk is encrypted. Responses then include x-amz-server-side-encryption: AES256, "
+        "and the server does not encrypt such uploads again, unless it has a root key.",
     )
     cold_classes: Literal["refuse", "accept", "archive"] = setting(
         "refuse",
-        "'refuse': reject the storage classes GLACIER and DEEP_ARCHIVE. 'accept': record only the name of "
-        "the class. The data does not move, and the object can be read at once. 'archive', only "
-        "with server.for_tests: the object can be read only after RestoreObject, as on AWS.",
+        "How to handle the storage classes GLACIER and DEEP_ARCHIVE. 'refuse': return 501 NotImplemented. "
+        "'accept': record the class as a label; the data does not move and stays readable. 'archive' "
+        "(requires server.for_tests): the object can be read only after RestoreObject, as on AWS.",
     )
 
 
@@ -168,17 +169,17 @@ class EncryptionSettings(HashableValue):
     root_key_file: Path | None = setting(
         None,
         "File with the root key, from `bleepstore key create FILE`. With a root key, all new objects are "
-        "encrypted. If it is lost, they are lost. Keep it outside of the data directory.",
+        "encrypted. If you lose the key, you lose those objects. Keep it outside the data directory.",
     )
     root_key: Secret | None = setting(None, "The root key itself, instead of a file: 32 bytes as base64.")
-    root_kms_key: str = setting("", "A key of the key provider that is the root key, instead of a file.")
+    root_kms_key: str = setting("", "A key in the key provider to use as the root key, instead of a file.")
     kms: str = setting(
-        "local", "Name of the key provider of SSE-KMS: local, transit, aws, or one of a plugin."
+        "local", "Name of the key provider for SSE-KMS: local, transit, aws, or one provided by a plugin."
     )
-    kms_key: str = setting("", "The KMS key of requests and buckets that name none.")
+    kms_key: str = setting("", "Default KMS key, for requests and buckets that do not specify one.")
     kms_keys: tuple[str, ...] = setting(
         (),
-        "The other KMS keys that clients may name, or '*' for all. The provider local has only these keys. "
+        "Additional KMS keys that clients may use, or '*' for all. The local provider has only these keys. "
         "With other providers, the default is all of their keys.",
     )
 
@@ -192,23 +193,23 @@ class EncryptionSettings(HashableValue):
 class PluginsSettings(HashableValue):
     """Section ``plugins``."""
 
-    disabled: tuple[str, ...] = setting((), "Names of installed plugins that are not loaded.")
+    disabled: tuple[str, ...] = setting((), "Names of installed plugins that should not be loaded.")
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class UpkeepSettings(HashableValue):
     """Section ``upkeep``: background work."""
 
-    interval: int = setting(60, "Interval of garbage collection, in seconds.")
+    interval: int = setting(60, "Seconds between garbage collection runs.")
     upload_expiry_days: int = setting(
         7,
-        "Days without a new part after which an unfinished multipart upload is aborted, and GetPart forgets "
-        "a completed one.",
+        "Abort an unfinished multipart upload after this many days without a new part. GetPart stops serving "
+        "a completed upload after the same period.",
     )
     scrub_days: int = setting(
         30,
-        "Days in which the server reads and checks all stored data once. 0: never. The default applies only "
-        "to local storage.",
+        "Number of days over which the server reads and verifies all stored data. 0 disables scrubbing. The "
+        "default applies only to local storage.",
     )
 
 
@@ -218,10 +219,10 @@ class LifecycleSettings(HashableValue):
 
     day: Duration = setting(
         Duration(DAY),
-        "Length of a day in lifecycle rules. With 10s, a rule of 3 days acts after 30 seconds. Change this "
-        "only to test rules, never for a store with objects that you need.",
+        "Length of a day in lifecycle rules. With 10s, a 3-day rule takes effect after 30 seconds. Change "
+        "this only to test rules, never for a store with objects that you need.",
     )
-    paused: bool = setting(False, "Apply no lifecycle rules, for example to check them after a restore.")
+    paused: bool = setting(False, "Pause all lifecycle rules, for example to review them after a restore.")
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -229,14 +230,12 @@ class BucketLoggingSettings(HashableValue):
     """Section ``bucket_logging``: access logs that are written into buckets (PutBucketLogging)."""
 
     interval: Duration = setting(
-        Duration(5 * Duration.UNITS["m"]), "Interval at which the lines are written into their buckets."
+        Duration(5 * Duration.UNITS["m"]), "How often log lines are delivered to their target buckets."
     )
-    file_size: ByteSize = setting(
-        ByteSize(5 * 1024**2), "Size of the undelivered lines at which they are written earlier."
-    )
+    file_size: ByteSize = setting(ByteSize(5 * 1024**2), "Deliver log lines early once they reach this size.")
     backlog: ByteSize = setting(
         ByteSize(1024**3),
-        "Maximum size of the undelivered lines of a node. While it is reached, new lines are dropped.",
+        "Maximum size of undelivered log lines per node. At this limit, new lines are dropped.",
     )
 
 
@@ -247,8 +246,8 @@ class EventSettings(HashableValue):
     keep_days: int = setting(7, "Days after which undelivered events are dropped.")
     backlog: int = setting(
         1_000_000,
-        "Maximum number of undelivered events. If there are more, the oldest are dropped, except those of "
-        "accounts that have no more than an equal share.",
+        "Maximum number of undelivered events. If there are more, the oldest are dropped, except for "
+        "accounts that use no more than an equal share.",
     )
 
     def __init__(self, *, keep_days: int = 7, backlog: int = 1_000_000, most: int = -1) -> None:
@@ -267,19 +266,19 @@ class TargetSettings(HashableValue):
     """An entry of ``notifications.targets``. Kinds of targets add settings of their own."""
 
     name: str = field(metadata={"internal": True})
-    type: str = setting(REQUIRED, "Kind of the target, such as webhook.")
+    type: str = setting(REQUIRED, "Target type, such as webhook.")
     format: Literal["aws", "minio"] = setting(
-        "aws", "Format of the messages. 'minio': with the fields that MinIO adds."
+        "aws", "Message format. 'minio': include the fields that MinIO adds."
     )
     arn: str = setting(
         "",
-        "Additional ARN by which notification configurations can name the target, such as "
+        "Additional ARN by which notification configurations can refer to the target, such as "
         "arn:aws:sqs:us-east-1:000000000000:jobs.",
     )
     sources: tuple[str, ...] = setting(
         (),
-        "The buckets that may use the target: BUCKET of the first account, OWNER/BUCKET or OWNER/*. By "
-        "default all buckets of all accounts.",
+        "The buckets that may use the target: BUCKET (owned by the root account), OWNER/BUCKET or OWNER/*. "
+        "Defaults to all buckets of all accounts.",
     )
     options: Any = field(default=None, metadata={"internal": True})
     """The settings of its kind: an instance of ``spec.section``."""
@@ -298,7 +297,7 @@ class NotificationSettings(HashableValue):
 
     targets: Mapping[str, TargetSettings] = setting(
         dict,
-        "Targets of bucket notifications: {NAME: {type: webhook, url: URL}}. The ARN of a target is "
+        "Bucket notification targets: {NAME: {type: webhook, url: URL}}. A target's ARN is "
         "arn:bleepstore:sqs::NAME:TYPE.",
     )
 
@@ -309,7 +308,9 @@ class MetricsSettings(HashableValue):
 
     enabled: bool = setting(True, "Count requests, and serve metrics at /_bleepstore/metrics.")
     token: Secret | None = setting(
-        None, "Bearer token for scrapers on other machines. Scrapers on this machine need no token."
+        None,
+        "Bearer token for scrapers on other machines. Scrapers on this machine need no token unless they "
+        "connect through a proxy.",
     )
 
 
@@ -325,7 +326,7 @@ class BucketSettings(HashableValue):
     quota: ByteSize | None = setting(None, "Maximum size of the bucket, such as 50GiB or 500MB.")
     max_objects: int | None = setting(None, "Maximum number of objects in the bucket.")
     keep_deleted: Duration | None = setting(
-        None, "Time to keep deleted and replaced objects, in days, such as 30d. Enables versioning."
+        None, "How long to keep deleted and replaced objects, in days, such as 30d. Enables versioning."
     )
     initial_policy: str | None = field(default=None, metadata={"internal": True})
     """A valid bucket policy as JSON, which the bucket gets only if this start creates it. Since API 2.6."""
@@ -348,10 +349,10 @@ class PolicyDocument(str):
 
 
 _RIGHTS = (
-    "read-only, read-write, write-only or admin: for all buckets, for one (read-write:lake) or for a folder "
-    "(read-write:lake/raw/). Or the name of a policy in `policies`, or of a built-in one."
+    "Permissions: read-only, read-write, write-only or admin, for all buckets, one bucket (read-write:lake) "
+    "or a folder (read-write:lake/raw/). Also accepts the name of a built-in policy or of one in `policies`."
 )
-_POLICY = "A policy document, or the name of its file."
+_POLICY = "A policy document, or the path of a file that contains one."
 _KEY_FILE = "File with the secret access key, instead of secret_key."
 
 
@@ -362,15 +363,17 @@ class AccessKeySettings(HashableValue):
     access_key: str = setting(REQUIRED, "Access key id.")
     secret_key: Secret = setting(lambda: Secret(""), "Secret access key: 8 to 256 characters.")
     secret_key_file: Path | None = setting(None, _KEY_FILE)
-    expires: str = setting("", "Time from which the key is refused, such as 2030-01-31T12:00:00Z.")
-    policy: PolicyDocument | None = setting(None, f"{_POLICY} It narrows the rights of the user.")
+    expires: str = setting("", "When the access key expires, such as 2030-01-31T12:00:00Z.")
+    policy: PolicyDocument | None = setting(
+        None, f"{_POLICY} It restricts the user's permissions for this access key."
+    )
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class IamUserSettings(HashableValue):
     """An entry of ``users``: a user of the first account. The loader reads ``secret_key_file``."""
 
-    name: str = setting("", "Name of the user. By default the access key.")
+    name: str = setting("", "Name of the user. Defaults to the access key.")
     access_key: str = setting(REQUIRED, "Access key id.")
     secret_key: Secret = setting(lambda: Secret(""), "Secret access key: 8 to 256 characters.")
     secret_key_file: Path | None = setting(None, _KEY_FILE)
@@ -378,7 +381,7 @@ class IamUserSettings(HashableValue):
     policy: PolicyDocument | None = setting(None, _POLICY)
     groups: tuple[str, ...] = setting((), "Names of groups in `groups`.")
     keys: tuple[AccessKeySettings, ...] = setting(
-        (), "Further keys: a list of {access_key, secret_key or secret_key_file, expires, policy}."
+        (), "Additional access keys: a list of {access_key, secret_key or secret_key_file, expires, policy}."
     )
 
     @property
@@ -418,11 +421,11 @@ class Settings(HashableValue):
 
     data_dir: Path | None = setting(
         None,
-        "Data directory, which has metadata.db and objects. The argument DIR of a command replaces it. "
-        "metadata.ENGINE.path and storage.local.root_dir move one of the two elsewhere.",
+        "Data directory, which contains metadata.db and objects. A command's DIR argument overrides it. To "
+        "put either one elsewhere, set metadata.ENGINE.path or storage.local.root_dir.",
     )
     server: ServerSettings = setting(ServerSettings, "Where and how the server listens.")
-    console: ConsoleSettings = setting(ConsoleSettings, "The console: web pages for people.")
+    console: ConsoleSettings = setting(ConsoleSettings, "The web console.")
     auth: AuthSettings = setting(AuthSettings, "Accounts and authentication.")
     metadata: MetadataSettings = setting(MetadataSettings, "The metadata engine.")
     storage: StorageSettings = setting(StorageSettings, "The storage backend.")
@@ -431,28 +434,28 @@ class Settings(HashableValue):
     upkeep: UpkeepSettings = setting(UpkeepSettings, "Background work.")
     lifecycle: LifecycleSettings = setting(LifecycleSettings, "Lifecycle rules.")
     bucket_logging: BucketLoggingSettings = setting(
-        BucketLoggingSettings, "Access logs that are written into buckets."
+        BucketLoggingSettings, "Access logs delivered to buckets."
     )
-    notifications: NotificationSettings = setting(NotificationSettings, "Targets of bucket notifications.")
+    notifications: NotificationSettings = setting(NotificationSettings, "Bucket notification targets.")
     events: EventSettings = setting(
         EventSettings, "The backlog of events for notification targets and plugins."
     )
-    metrics: MetricsSettings = setting(MetricsSettings, "Metrics for Prometheus.")
+    metrics: MetricsSettings = setting(MetricsSettings, "Prometheus metrics.")
     buckets: tuple[str | BucketSettings, ...] = setting(
         (),
-        "Buckets that are created at start: NAME, NAME:public-read, or {NAME: {public: read, cors: [ORIGIN], "
-        "quota: 50GiB, keep_deleted: 30d}}. They belong to the first account, unless NAME is OWNER/BUCKET.",
+        "Buckets to create at startup: NAME, NAME:public-read, or {NAME: {public: read, cors: [ORIGIN], "
+        "quota: 50GiB, keep_deleted: 30d}}. They belong to the root account, unless NAME is OWNER/BUCKET.",
     )
     users: tuple[IamUserSettings, ...] = setting(
         (),
-        "Users of the first account that are created at start: ACCESS_KEY:SECRET_KEY:RIGHTS, or {access_key: "
-        "KEY, secret_key: SECRET, rights: [read-write:lake]}.",
+        "Users to create in the root account at startup: ACCESS_KEY:SECRET_KEY:RIGHTS, or {access_key: KEY, "
+        "secret_key: SECRET, rights: [read-write:lake]}.",
     )
     groups: Mapping[str, GroupSettings] = setting(
-        dict, "Groups of users that are created at start: {NAME: {rights: [read-only:lake]}}."
+        dict, "Groups of users to create at startup: {NAME: {rights: [read-only:lake]}}."
     )
     policies: Mapping[str, PolicyDocument] = setting(
-        dict, "Managed policies that are created at start: {NAME: DOCUMENT} or {NAME: FILE}."
+        dict, "Managed policies to create at startup: {NAME: DOCUMENT} or {NAME: FILE}."
     )
     sections: dict[str, Any] = field(default_factory=dict, metadata={"internal": True})
     sources: Mapping[str, str] = field(default_factory=dict, compare=False, metadata={"internal": True})

@@ -15,7 +15,9 @@ from bleepstore.storage import StorageBackend
 class SqliteFsSettings:
     """The settings in the section ``storage.sqlitefs``."""
 
-    path: Path | None = setting(None, "The file, created if missing. By default it is in the data directory.")
+    path: Path | None = setting(
+        None, "Database file, created if missing. By default it is in the data directory."
+    )
 
 
 def default_path(directory: Path | None) -> Path:

@@ -19,31 +19,30 @@ class AwsSettings:
     """The name of the section in errors."""
 
     bucket: str = setting(REQUIRED, "The bucket in which objects are stored. It must exist.")
-    region: str = setting("", "Region of the bucket; by default the one that AWS's own tools use.")
+    region: str = setting("", "Region of the bucket. Defaults to the region that the AWS CLI would use.")
     endpoint_url: str = setting("", "URL of the service, if it is not AWS.")
     prefix: str = setting("", "Prefix of all keys in the bucket; an object has the key PREFIX/BUCKET/KEY.")
     profile: str = setting("", "Profile in ~/.aws/config with credentials and region.")
     addressing: Literal["auto", "path", "virtual"] = setting(
         "auto",
-        "Bucket in the 'path' of URLs, or in the host ('virtual'). 'auto': 'path' if endpoint_url is set.",
+        "Where URLs carry the bucket name: in the path ('path') or the host name ('virtual'). 'auto' uses "
+        "'path' if endpoint_url is set.",
     )
     conditions: Literal["upstream", "single_writer"] = setting(
         "upstream",
-        "'upstream': start only if the service honours preconditions. 'single_writer': before a write whose "
-        "precondition the service ignores, read the object; safe only if one process alone writes there.",
+        "'upstream': start only if the service honors preconditions. 'single_writer': if the service ignores "
+        "a precondition, read the object before writing it; safe only if a single process writes there.",
     )
-    threads: int = setting(32, "Maximum number of calls to the service at the same time.")
-    part_mib: int = setting(
-        8, "Smallest part of an upload in MiB, at least 5; parts of large objects are larger."
-    )
+    threads: int = setting(32, "Maximum number of concurrent calls to the service.")
+    part_mib: int = setting(8, "Minimum upload part size in MiB, at least 5. Large objects use larger parts.")
     memory_mib: int = setting(
-        32, "MiB of memory for the bodies of all writes together; the rest goes to temporary files."
+        32, "Total memory for buffering uploads, in MiB. The excess is spooled to temporary files."
     )
     spool_dir: Path | None = setting(
-        None, "Folder of these temporary files, which have no names; by default $TMPDIR."
+        None, "Folder for the unnamed temporary files that hold spooled uploads. Defaults to $TMPDIR."
     )
-    attempts: int = setting(3, "Maximum number of attempts of a call that fails.")
-    timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
+    attempts: int = setting(3, "Maximum number of attempts per call.")
+    timeout: int = setting(5, "Seconds without data from the service before an attempt times out.")
 
     @property
     def connect_timeout(self) -> int:
@@ -59,21 +58,20 @@ class AwsBackupSettings(AwsSettings):
 
     conditions: Literal["upstream", "single_writer"] = setting(
         "upstream",
-        "'upstream': write only if the service honours If-None-Match. 'single_writer': look for each file "
-        "before it is written; safe only if one server alone writes there.",
+        "'upstream': write only if the service honors If-None-Match. 'single_writer': check whether each "
+        "file exists before writing it; safe only if a single server writes there.",
     )
-    timeout: int = setting(
-        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
-    )
+    timeout: int = setting(60, "Seconds without data sent or received before an attempt times out.")
     access_key: str | None = setting(
-        None, "Access key id. By default, credentials come from the same places as for AWS's own tools."
+        None, "Access key id. By default, credentials come from the standard AWS credential chain."
     )
     secret_key: Secret | None = setting(None, "Secret access key.")
-    ca_file: Path | None = setting(None, "PEM file with the authorities that sign the service's certificate.")
+    ca_file: Path | None = setting(None, "PEM file with the CA certificates to trust for the service.")
     server_side_encryption: Literal["none", "AES256", "aws:kms", "aws:kms:dsse"] = setting(
-        "none", "The header x-amz-server-side-encryption of each write, if the bucket's policy demands it."
+        "none",
+        "Value of the x-amz-server-side-encryption header on each write, if the bucket policy requires it.",
     )
-    kms_key_id: str = setting("", "With aws:kms: the ARN of the key, as in the bucket's policy.")
+    kms_key_id: str = setting("", "With aws:kms: the key ARN, as it appears in the bucket policy.")
 
     def __post_init__(self) -> None:
         """Validate the settings. Raises ValueError."""
@@ -98,11 +96,11 @@ class AwsBackupSettings(AwsSettings):
 class AwsKmsSettings:
     """Section ``encryption.aws``: AWS Key Management Service."""
 
-    region: str = setting("", "Region of the keys; by default the one that AWS's own tools use.")
+    region: str = setting("", "Region of the keys. Defaults to the region that the AWS CLI would use.")
     endpoint_url: str = setting("", "URL of the service, such as a VPC endpoint.")
     profile: str = setting("", "Profile in ~/.aws/config with credentials and region.")
     access_key: str | None = setting(
-        None, "Access key id. By default, credentials come from the same places as for AWS's own tools."
+        None, "Access key id. By default, credentials come from the standard AWS credential chain."
     )
     secret_key: Secret | None = setting(None, "Secret access key.")
     timeout: Duration = setting(Duration(10_000), "How long a call may take, including one retry.")

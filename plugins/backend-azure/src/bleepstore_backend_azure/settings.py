@@ -16,20 +16,18 @@ class AzureSettings:
     """The name of the section in errors."""
 
     container: str = setting(REQUIRED, "The container in which objects are stored. It must exist.")
-    account: str = setting("", "Name of the storage account; by default $AZURE_STORAGE_ACCOUNT.")
+    account: str = setting("", "Name of the storage account. Defaults to $AZURE_STORAGE_ACCOUNT.")
     prefix: str = setting(
         "", "Prefix of all names in the container; an object has the name PREFIX/BUCKET/KEY."
     )
     endpoint: str = setting("", "URL of the blob service, if it is an emulator or another Azure cloud.")
-    threads: int = setting(32, "Maximum number of calls to the service at the same time.")
-    block_mib: int = setting(
-        4, "Size of a block in MiB; blocks of large parts are up to five times as large."
-    )
+    threads: int = setting(32, "Maximum number of concurrent calls to the service.")
+    block_mib: int = setting(4, "Block size in MiB. Large parts use blocks up to five times this size.")
     memory_mib: int = setting(
-        16, "If blocks in memory take more MiB than this, each write holds one block instead of two."
+        16, "Memory threshold for blocks, in MiB. Above it, each write holds one block instead of two."
     )
-    attempts: int = setting(3, "Maximum number of attempts of a call that fails.")
-    timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
+    attempts: int = setting(3, "Maximum number of attempts per call.")
+    timeout: int = setting(5, "Seconds without data from the service before an attempt times out.")
 
     @property
     def connect_timeout(self) -> int:
@@ -44,11 +42,9 @@ class AzureBackupSettings(AzureSettings):
     PATH: ClassVar[str] = "backup.azure"
 
     block_mib: int = setting(
-        4, "Size of a block in MiB; a file that would need more than 50,000 has larger ones."
+        4, "Block size in MiB. A file that would need more than 50,000 blocks uses larger ones."
     )
-    timeout: int = setting(
-        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
-    )
+    timeout: int = setting(60, "Seconds without data sent or received before an attempt times out.")
 
     @property
     def connect_timeout(self) -> int:

@@ -21,13 +21,13 @@ class FilesSettings(FolderSettings):
     """Section ``storage.files``."""
 
     as_bucket: str | None = setting(
-        None, "Serve the folder as one bucket with this name. Otherwise each folder in it is a bucket."
+        None, "Serve the folder as one bucket with this name. Otherwise each subfolder is a bucket."
     )
     exclude: tuple[str, ...] = setting(
         (),
-        "Names that are neither served nor written, at any depth, with the wildcards of a shell. Snapshot "
-        "folders, bins and the temporary names of FUSE and NFS are excluded by default. They and the names "
-        "of earlier starts stay excluded, unless !NAME lifts one.",
+        "Names that are neither served nor written, at any depth. Supports shell wildcards. Snapshot "
+        "folders, trash folders and FUSE and NFS temporary files are excluded by default. These defaults and "
+        "previously excluded names stay excluded until you list !NAME.",
     )
 
     def __post_init__(self) -> None:

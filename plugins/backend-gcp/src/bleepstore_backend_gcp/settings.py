@@ -18,16 +18,18 @@ class GcpSettings:
     """The name of the section in errors."""
 
     bucket: str = setting(REQUIRED, "The bucket in which objects are stored. It must exist.")
-    project: str = setting("", "Project of the client; by default the project of the credentials.")
+    project: str = setting(
+        "", "Google Cloud project. Defaults to the project that the credentials belong to."
+    )
     prefix: str = setting("", "Prefix of all names in the bucket; an object has the name PREFIX/BUCKET/KEY.")
     endpoint: str = setting("", "URL of the service, if it is an emulator or a private endpoint.")
-    threads: int = setting(32, "Maximum number of calls to the service at the same time.")
-    buffer_mib: int = setting(4, "Size of the requests of large uploads in MiB.")
+    threads: int = setting(32, "Maximum number of concurrent calls to the service.")
+    buffer_mib: int = setting(4, "Size of each request in a large upload, in MiB.")
     memory_mib: int = setting(
-        16, "If buffers in memory take more MiB than this, each write holds one buffer instead of two."
+        16, "Memory threshold for buffers, in MiB. Above it, each write holds one buffer instead of two."
     )
-    timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
-    deadline: int = setting(6, "Seconds in which a call that fails is retried.")
+    timeout: int = setting(5, "Seconds without data from the service before an attempt times out.")
+    deadline: int = setting(6, "How long to keep retrying a failed call, in seconds.")
 
     @property
     def connect_timeout(self) -> int:
@@ -41,11 +43,10 @@ class GcpBackupSettings(GcpSettings):
 
     PATH: ClassVar[str] = "backup.gcp"
 
-    timeout: int = setting(
-        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
-    )
+    timeout: int = setting(60, "Seconds without data sent or received before an attempt times out.")
     deadline: int = setting(
-        _DEADLINE, "Seconds in which a call that fails is retried. The default grows with a longer timeout."
+        _DEADLINE,
+        "How long to keep retrying a failed call, in seconds. The default grows with a longer timeout.",
     )
 
     def __post_init__(self) -> None:

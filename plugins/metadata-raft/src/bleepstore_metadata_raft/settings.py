@@ -20,7 +20,7 @@ class RaftSettings:
 
     path: Path = setting(
         Path("bleepstore-data/metadata.db"),
-        "Database with this node's copy of the metadata. Its copy of the log is stored next to it.",
+        "Database with this node's copy of the metadata. Its copy of the Raft log is stored next to it.",
     )
 
 
@@ -29,13 +29,14 @@ class TlsSettings:
     """Section ``cluster.tls``."""
 
     certificate: Path | None = setting(
-        None, "PEM file with the certificate of this node and all certificates that it trusts. Enables TLS."
+        None, "PEM file with this node's certificate and all certificates that it trusts. Enables TLS."
     )
-    key: Path | None = setting(None, "PEM file with the private key of this node.")
+    key: Path | None = setting(None, "PEM file with this node's private key.")
     log: bool = setting(
         False,
-        "Also encrypt the log, which contains keys and small objects. The certificate must then name this "
-        "node, and allow the use by servers and clients. Change it on all nodes at once.",
+        "Also encrypt Raft log traffic, which contains keys and small objects. The certificate must then "
+        "name this node and be valid for both server and client authentication. Change this on all nodes at "
+        "the same time.",
     )
 
 
@@ -45,18 +46,19 @@ class ClusterSettings:
 
     bind_addr: str = setting(
         "",
-        "host:port at which other nodes reach this one, by internal HTTP. The log uses the next two ports. "
-        "Without a host it listens on all addresses, and others use the address from which it reaches its "
-        "peers.",
+        "host:port at which other nodes reach this node over internal HTTP. The Raft log uses the next two "
+        "ports. If the host is omitted, the node listens on all addresses and advertises the address from "
+        "which it reaches its peers.",
     )
     peers: tuple[str, ...] = setting((), "host:port of the other nodes. May include this node.")
     discovery: Literal["static", "dns", "gossip"] = setting(
         "static",
-        "'static': peers contains all nodes with which the cluster starts. 'dns': it contains host names "
-        "with several addresses. 'gossip': it contains some of the nodes, of which one must answer.",
+        "'static': peers lists all of the cluster's initial nodes. 'dns': peers lists host names that "
+        "resolve to several addresses. 'gossip': peers lists some of the nodes, at least one of which must "
+        "be reachable.",
     )
     node_id: str = setting(
-        "", "Name of this node for operators. Default: the host name and six digits, chosen once."
+        "", "Name of this node, shown to operators. Defaults to the host name plus six digits, chosen once."
     )
     weight: int = setting(
         1,
@@ -65,14 +67,16 @@ class ClusterSettings:
     )
     zone: str = setting(
         "",
-        "Name for the nodes that can fail together with this one, such as a rack. The copies of a file go to "
-        "different zones. Default: the node is a zone of its own.",
+        "Name shared by nodes that can fail together, such as a rack. Copies of a file are placed in "
+        "different zones. By default, each node is its own zone.",
     )
     secret: Secret = setting(
-        lambda: Secret(""), "Shared secret of all nodes, with which they authenticate to each other."
+        lambda: Secret(""), "Shared secret that the nodes use to authenticate to each other."
     )
     log: Literal["nats", "postgres"] = setting(
-        "nats", "'nats': each node runs a NATS server. 'postgres': a table in your PostgreSQL database."
+        "nats",
+        "Where the Raft log is stored. 'nats': each node runs a NATS server. 'postgres': a table in your "
+        "PostgreSQL database.",
     )
     dsn: Secret = setting(
         lambda: Secret(""), "postgresql://user:password@host/database, if log is 'postgres'."
@@ -80,27 +84,28 @@ class ClusterSettings:
     tls: TlsSettings = setting(TlsSettings, "TLS between nodes.")
     consistency: Literal["eventual", "strong"] = setting(
         "eventual",
-        "'strong': every read returns all writes that any node has acknowledged. With 'eventual', a request "
-        "can ask for this with the header x-bleepstore-consistency: strong.",
+        "'strong': every read reflects all writes that any node has acknowledged. With 'eventual', a request "
+        "can ask for strong consistency with the header x-bleepstore-consistency: strong.",
     )
     cut_off: Literal["refuse", "answer"] = setting(
         "refuse",
-        "A node without contact to the others for 15 seconds still returns the objects that it has. "
-        "'refuse': if something seems to be missing, it answers 503, and it is not ready. 'answer': it "
-        "answers all reads from its copy and stays ready.",
+        "How a node behaves after 15 seconds without contact with the others. It always returns the objects "
+        "that it has. 'refuse': return 503 if something appears to be missing, and report not ready. "
+        "'answer': serve all reads from the local copy and stay ready.",
     )
     log_bytes: int = setting(
         1024 * 1024 * 1024,
-        "Bytes of the log that are kept for nodes that are down. A node that needs older entries copies the "
-        "metadata of another node.",
+        "Bytes of Raft log to retain for nodes that are down. A node that needs older entries copies the "
+        "metadata from another node.",
     )
     heal_after: Duration | Literal["off"] = setting(
         Duration(30 * Duration.UNITS["m"]),
-        "Time for which a node may be out of service before the other nodes replace its copies of files. "
-        "'off': they do this only after the node was removed.",
+        "How long a node may be out of service before the other nodes replace its file copies. 'off': "
+        "replace them only after the node is removed.",
     )
     inline_limit: int = setting(
-        16 * 1024, "Objects up to this size in bytes are stored in the log with their metadata. 0: none."
+        16 * 1024,
+        "Objects up to this size in bytes are stored in the Raft log with their metadata. 0 disables this.",
     )
 
     def __post_init__(self) -> None:

@@ -13,14 +13,18 @@ MIB = 1024 * 1024
 class SelectSettings:
     """Limits of S3 Select queries."""
 
-    memory: ByteSize = setting(ByteSize(1024 * MIB), "Maximum memory of one query; at least 256MiB.")
-    timeout: Duration = setting(Duration(300_000), "Maximum duration of one query, with sending its result.")
+    memory: ByteSize = setting(ByteSize(1024 * MIB), "Maximum memory per query; at least 256MiB.")
+    timeout: Duration = setting(
+        Duration(300_000), "Maximum duration of a query, including the time to send its result."
+    )
     record_bytes: ByteSize = setting(ByteSize(MIB), "Maximum size of a record in the object or the result.")
     queries: int = setting(
-        2, "Queries that each worker runs at once, plus one for an account that runs none."
+        2, "Maximum concurrent queries per worker, plus one for an account that has none running."
     )
-    queue_timeout: Duration = setting(Duration(20_000), "How long further queries wait before they get 503.")
-    threads: int = setting(0, "Threads of one query. 0: one for each processor, at most 4.")
+    queue_timeout: Duration = setting(
+        Duration(20_000), "How long a queued query waits before it fails with 503."
+    )
+    threads: int = setting(0, "Threads per query. 0: one per CPU, up to 4.")
 
     def __post_init__(self) -> None:
         if self.memory < 256 * MIB:

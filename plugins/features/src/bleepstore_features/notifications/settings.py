@@ -22,17 +22,15 @@ class WebhookSettings:
     url: SecretUrl = setting(REQUIRED, "The http:// or https:// address that receives a POST for each event.")
     token: Secret | None = setting(
         None,
-        "Sent as 'Authorization: Bearer TOKEN'. A value with a space, such as 'Basic dXNlcjpwYXNz', is the "
-        "whole header.",
+        "Sent as 'Authorization: Bearer TOKEN'. A value with a space, such as 'Basic dXNlcjpwYXNz', is used "
+        "as the entire header value.",
     )
-    timeout: Duration = setting(Duration(10_000), "How long the target may take to answer.")
-    ca_file: Path | None = setting(
-        None, "PEM file with the authorities that may sign the certificate of the target."
-    )
+    timeout: Duration = setting(Duration(10_000), "How long to wait for a response from the target.")
+    ca_file: Path | None = setting(None, "PEM file with the CA certificates to trust for the target.")
     client_certificate: Path | None = setting(
-        None, "PEM file with the certificate that the server shows to the target."
+        None, "PEM file with the certificate that the server presents to the target."
     )
-    client_key: Path | None = setting(None, "PEM file with the private key of client_certificate.")
+    client_key: Path | None = setting(None, "PEM file with the private key for client_certificate.")
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
 
     def __post_init__(self) -> None:
@@ -62,18 +60,21 @@ class AmqpSettings:
 
     url: SecretUrl = setting(
         REQUIRED,
-        "amqp://USER:PASSWORD@HOST:PORT/VHOST of the broker, or amqps:// for TLS. '?cafile=FILE' names the "
-        "authorities that may sign its certificate.",
+        "Broker URL: amqp://USER:PASSWORD@HOST:PORT/VHOST, or amqps:// for TLS. Add '?cafile=FILE' to "
+        "specify the CA certificates to trust.",
     )
     exchange: str = setting(
-        "", "Exchange that receives the messages. It must exist. By default they go directly to a queue."
+        "",
+        "Exchange that receives the messages. It must exist. By default, messages are sent directly to a "
+        "queue.",
     )
     routing_key: str = setting(
         "", "Routing key of the messages. Without an exchange, this is the name of the queue."
     )
     durable: bool = setting(
         True,
-        "Messages in durable queues survive a restart of the broker. The broker writes them to its disk.",
+        "Have the broker write messages to disk, so that messages in durable queues survive a broker "
+        "restart.",
     )
     timeout: Duration = setting(Duration(10_000), "How long the broker may take to confirm a message.")
 
@@ -96,18 +97,23 @@ class NatsSettings:
     """Settings of a target with ``type: nats``."""
 
     url: SecretUrl = setting(
-        REQUIRED, "nats://USER:PASSWORD@HOST:PORT or nats://TOKEN@HOST:PORT of the server, or tls:// for TLS."
+        REQUIRED,
+        "NATS server URL: nats://USER:PASSWORD@HOST:PORT or nats://TOKEN@HOST:PORT, or tls:// for TLS.",
     )
     subject: str = setting(REQUIRED, "Subject of the messages.")
     stream: str = setting(
         "",
-        "Stream that must store each message. By default any stream with the subject. If there is none, only "
-        "the present subscribers get the messages.",
+        "Stream that must store each message. Defaults to any stream that captures the subject. If there is "
+        "none, only current subscribers receive the messages.",
     )
     jetstream: bool = setting(
-        True, "Whether a stream may have the subject. If false, the server waits for no acknowledgement."
+        True,
+        "Whether a JetStream stream may capture the subject. If false, BleepStore does not wait for an "
+        "acknowledgment.",
     )
-    timeout: Duration = setting(Duration(10_000), "How long the server may take to acknowledge a message.")
+    timeout: Duration = setting(
+        Duration(10_000), "How long the NATS server may take to acknowledge a message."
+    )
 
     def __post_init__(self) -> None:
         # The messages must not contain the URL, which can have a password.
@@ -130,13 +136,13 @@ class SqsSettings:
     queue_url: str = setting(
         REQUIRED, "URL of the queue, such as https://sqs.eu-west-1.amazonaws.com/ID/NAME."
     )
-    region: str = setting("", "Region of the queue. By default the one in queue_url.")
+    region: str = setting("", "Region of the queue. Defaults to the region in queue_url.")
     access_key: str = setting(
-        "", "Access key id. By default, credentials come from the same places as for AWS's own tools."
+        "", "Access key id. By default, credentials come from the standard AWS credential chain."
     )
     secret_key: Secret | None = setting(None, "Secret access key.")
-    endpoint: str = setting("", "URL of the service. By default the host of queue_url.")
-    timeout: Duration = setting(Duration(10_000), "How long the service may take to answer.")
+    endpoint: str = setting("", "URL of the service. Defaults to the host in queue_url.")
+    timeout: Duration = setting(Duration(10_000), "How long to wait for a response from the service.")
 
     def __post_init__(self) -> None:
         _require_library("boto3", package="boto3")

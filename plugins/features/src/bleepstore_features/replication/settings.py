@@ -20,26 +20,27 @@ SECTION = "replication"
 class ReplicationTarget:
     """An entry of ``replication.targets``: a bucket of another S3 server."""
 
-    endpoint: str = setting("", "URL of the server. The default is AWS S3 in the region.")
+    endpoint: str = setting("", "URL of the target server. Defaults to AWS S3 in the given region.")
     region: str = setting("us-east-1", "Region of the bucket.")
-    bucket: str = setting("", "Name of the bucket. The default is the name of the target.")
+    bucket: str = setting("", "Name of the bucket. Defaults to the target's name.")
     access_key: str = setting("", "Access key id.")
     secret_key: Secret | None = setting(None, "Secret access key.")
-    session_token: Secret | None = setting(None, "Session token, if the keys are temporary.")
+    session_token: Secret | None = setting(None, "Session token, for temporary credentials.")
     credential_chain: bool = setting(
         False,
-        "Instead of keys, use AWS's credential chain: variables, profile, web identity, or the role of the "
-        "container or instance. Needs botocore.",
+        "Use the AWS credential chain instead of an access key: environment variables, profile, web "
+        "identity, or the container or instance role. Requires botocore.",
     )
     proxy: SecretUrl | None = setting(None, PROXY_HELP)
-    ca_file: Path | None = setting(None, "PEM file with the authorities that sign the server's certificate.")
+    ca_file: Path | None = setting(None, "PEM file with the CA certificates to trust for the target server.")
     keep_encryption: bool = setting(
-        True, "Ask the server to encrypt the copies of encrypted objects. false: its own defaults apply."
+        True,
+        "Ask the target server to encrypt replicas of encrypted objects. If false, its own defaults apply.",
     )
     sources: tuple[str, ...] = setting(
         (),
-        "The buckets that may use the target: BUCKET of the first account, OWNER/BUCKET or OWNER/*. By "
-        "default all buckets of the first account, and no others.",
+        "The buckets that may use the target: BUCKET (owned by the root account), OWNER/BUCKET or OWNER/*. "
+        "By default, only the root account's buckets may use it.",
     )
 
     def __post_init__(self) -> None:
@@ -85,12 +86,12 @@ class ReplicationSettings(SectionWithBuckets):
 
     targets: Mapping[str, ReplicationTarget] = setting(
         dict,
-        "Buckets of other servers: {NAME: {endpoint: URL, bucket: BUCKET, access_key: KEY, secret_key: "
-        "SECRET}}. Rules name a target as arn:aws:s3:::NAME.",
+        "Buckets on other servers: {NAME: {endpoint: URL, bucket: BUCKET, access_key: KEY, secret_key: "
+        "SECRET}}. Rules refer to a target as arn:aws:s3:::NAME.",
     )
-    parallel: int = setting(16, "Number of keys of a bucket that are sent to one target at the same time.")
+    parallel: int = setting(16, "Number of object keys replicated concurrently, per bucket and target.")
     retry_interval: Duration = setting(
-        Duration(Duration.UNITS["m"]), "Time after which a target that has refused a request is asked again."
+        Duration(Duration.UNITS["m"]), "How long to wait before retrying a target that refused a request."
     )
 
     def __post_init__(self) -> None:
