@@ -11,59 +11,59 @@
 _shtab_bleepstore_commands() {
   local _commands=(
     admin:'Show and change the state of a running server.'
-    alerts:'Test the messages about problems.'
-    backup:'Copy a store to a URL or a folder, also while its server runs.'
+    alerts:'Test alert delivery.'
+    backup:'Back up a store to a URL or a folder, even while its server runs.'
     backups:'List, search, check or remove the backups at a URL, or get files back.'
     batch:'Tag, copy, lock or delete many objects with a job.'
-    cluster:'Try and operate a cluster of several nodes.'
-    compact:'Make the metadata database as small as its content, while no server runs.'
-    completion:'Print the completion script of a shell.'
+    cluster:'Try out and operate a multi-node cluster.'
+    compact:'Shrink the metadata database to fit its content (the server must be stopped).'
+    completion:'Print a shell completion script.'
     config:'Check, show or create a configuration.'
-    conformance:'Run the S3 conformance kit against a server and print a table of the results. Credentials and region come from the options, else from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, else from boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not run. The tests create their own buckets and delete them.'
-    console:'Open the console of any S3 server on this machine.'
-    disks:'Show, add, drain or give up the disks of a store.'
+    conformance:'Run the S3 conformance kit against a server and print a table of the results. Credentials and region come from the options, then from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, then from boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not run. The tests create their own buckets and delete them.'
+    console:'Run the web console locally for any S3 server.'
+    disks:'Show, add, drain or remove a store'"'"'s disks.'
     events:'Show and test notification targets.'
-    export:'Copy objects of a store or a backup to a directory or another S3 server.'
-    find:'Find objects by a part of their keys, or the newest or biggest ones.'
+    export:'Copy objects from a store or a backup to a directory or another S3 server.'
+    find:'Find objects by part of their keys, or list the newest or largest.'
     fork:'Copy a bucket or a snapshot to a new bucket, without copying the data.'
     health:'Check whether a server is ready (exit code 0) or not (1).'
     import:'Import objects from a directory, another S3 server, or the cloud behind a gateway.'
     key:'Create and rotate encryption keys.'
-    lifecycle:'Show what the lifecycle rules of a bucket will delete, or why they keep an object.'
+    lifecycle:'Show what a bucket'"'"'s lifecycle rules will delete, or why they keep an object.'
     mv:'Rename an object, or all objects with a prefix.'
-    plugin:'Create the source code of a new plugin.'
+    plugin:'Generate the source code for a new plugin.'
     plugins:'List the installed plugins.'
     presign:'Create a presigned URL.'
-    rekey:'Encrypt existing objects with the newest keys, also while the server runs.'
+    rekey:'Encrypt existing objects with the newest keys, even while the server is running.'
     replication:'Copy buckets to other buckets and servers.'
-    rescan:'Compare the metadata with a served folder, or with the cloud of a stopped gateway.'
-    restore:'Create a store from a backup, or bring back its lost files.'
+    rescan:'Compare the metadata with a served folder, or with the cloud behind a stopped gateway.'
+    restore:'Create a store from a backup, or recover its lost files.'
     salvage:'Build a new store from one whose database is damaged.'
-    scrub:'Read and check all stored data, also while the server runs.'
+    scrub:'Read and check all stored data, even while the server is running.'
     serve:'Run the server.'
-    server:'Run the server with the command line and the variables of MinIO.'
-    snapshot:'Keep the objects of a bucket as they are now.'
+    server:'Run the server with MinIO'"'"'s command line and environment variables.'
+    snapshot:'Manage point-in-time snapshots of a bucket.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
-    status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
+    status:'Show whether the store of a running server is safe, on all its nodes, and how to fix each problem. Exits with code 1 if there is a problem or the server does not answer.'
     trace:'Follow requests, and show why they are refused.'
-    undo:'Make the objects of a bucket what they were at an earlier time, or in a snapshot.'
-    user:'Manage users of a running server and their keys, or get temporary keys.'
+    undo:'Roll a bucket'"'"'s objects back to an earlier time or a snapshot.'
+    user:'Manage users and access keys on a running server, or get temporary credentials.'
   )
   _describe 'bleepstore commands' _commands
 }
 
 _shtab_bleepstore_admin_commands() {
   local _commands=(
-    analytics:'Write the storage class analyses of a bucket now.'
+    analytics:'Write a bucket'"'"'s storage class analyses now.'
     configuration:'Show the current settings and the source of each.'
-    confirm-clock:'Let expiry continue after a jump of the clock or a long stop.'
+    confirm-clock:'Resume expiry after a clock jump or a long downtime.'
     explain:'Show which rule allows or denies a request.'
     inventory:'List inventory configurations, or write reports now.'
     keep-deleted:'Show or set how long a bucket keeps deleted objects.'
     list:'show the inventory configurations of all buckets'
     log-level:'Show or set the log level.'
     quota:'Show or set the quota of a bucket or an account.'
-    requests:'Show the last requests, or follow new ones.'
+    requests:'Show recent requests, or follow new ones.'
     run:'write inventory reports now, and wait until they are complete'
     server:'Show version, processes, engines and disks.'
     tasks:'Show background tasks and their progress.'
@@ -75,7 +75,7 @@ _shtab_bleepstore_admin_commands() {
 
 _shtab_bleepstore_admin_analytics_commands() {
   local _commands=(
-    run:'write the storage class analyses of a bucket now'
+    run:'write a bucket'"'"'s storage class analyses now'
   )
   _describe 'bleepstore admin analytics commands' _commands
 }
@@ -97,11 +97,11 @@ _shtab_bleepstore_alerts_commands() {
 
 _shtab_bleepstore_backups_commands() {
   local _commands=(
-    check:'Read one backup completely, to prove that it can be restored.'
-    find:'Show the states of keys in all backups.'
-    get:'Bring a key or a folder back into the store, or save it as local files.'
-    list:'Show number, time and size of each backup (the default).'
-    remove:'Delete backups, also unreadable ones.'
+    check:'Read an entire backup to verify that it can be restored.'
+    find:'Search all backups for objects by key prefix.'
+    get:'Restore an object or a folder into the store, or save it as local files.'
+    list:'Show the number, time and size of each backup (the default).'
+    remove:'Delete backups, including unreadable ones.'
   )
   _describe 'bleepstore backups commands' _commands
 }
@@ -109,18 +109,18 @@ _shtab_bleepstore_backups_commands() {
 _shtab_bleepstore_batch_commands() {
   local _commands=(
     acl:'Replace the ACL of objects.'
-    cancel:'Cancel a job. Its finished tasks are not undone.'
-    confirm:'Let a suspended job run, for example after a restore, and wait for its end.'
+    cancel:'Cancel a job; completed tasks are not undone.'
+    confirm:'Let a suspended job run, for example after a restore, and wait for it to finish.'
     copy:'Copy objects to a bucket or a folder.'
     delete:'Delete objects.'
-    encrypt:'Change encrypted objects to another KMS key.'
-    legal-hold:'Set or remove the legal hold of objects.'
-    list:'List the jobs, the newest first.'
-    retention:'Set or remove the retention of objects.'
-    show:'Show the status of a job and its first failures.'
+    encrypt:'Switch encrypted objects to a different KMS key.'
+    legal-hold:'Set or remove the legal hold on objects.'
+    list:'List jobs, newest first.'
+    retention:'Set or remove retention on objects.'
+    show:'Show a job'"'"'s status and its first failures.'
     tag:'Add tags to objects, or replace their tags.'
-    untag:'Remove all tags of objects.'
-    wait:'Wait for the end of a job.'
+    untag:'Remove all tags from objects.'
+    wait:'Wait for a job to finish.'
   )
   _describe 'bleepstore batch commands' _commands
 }
@@ -128,14 +128,14 @@ _shtab_bleepstore_batch_commands() {
 _shtab_bleepstore_cluster_commands() {
   local _commands=(
     dev:'Run a cluster on this machine until Ctrl-C.'
-    drain:'Move the files of a running node to the other nodes, and wait until they have all of them. The node continues to answer clients, and keeps no new files. The drain continues if you interrupt this command or restart the node. Afterwards stop the node, and run `bleepstore cluster remove`.'
-    export:'Copy all data of the running cluster into DIR, a new directory. A single server can use it: `bleepstore serve DIR`, with `metadata.engine: sqlite`. The cluster continues to work, but the copy may lack what is written after the start of this command.'
-    join:'Run this on the new machine, with its configuration. It checks that the cluster answers and accepts the node, and creates the node'"'"'s id. Then run `bleepstore serve` with the same arguments to join. A node that was removed can return in the same way, and keeps its data.'
-    leave:'Use this if most nodes are lost permanently, and the others refuse writes. It changes the data of a stopped node, so that a single server can use it with `metadata.engine: sqlite`, or a new cluster can start with it. The data consists of all metadata that this node has applied, all small objects, and the files on this node. While most nodes work, use `bleepstore cluster export`.'
-    remove:'Remove a node that is stopped and whose disk will not return. The other nodes create new copies of its files, and no longer keep records of deleted files for it. The command refuses if a file has no copy on the other nodes that answer. To add the node again, run `bleepstore cluster join` on its machine.'
-    rescue-log:'Use this if the status reports log-quorum-lost. The log then forgets the nodes that were replaced or removed, and gets new copies. Writes continue. Never start the old disks of these nodes again. The command changes nothing in any other state.'
-    restart-log:'Use this if the nodes have stopped because their log has lost entries. Start all nodes first. The node with the most changes in its metadata begins a new log, and the other nodes copy its metadata. The command changes nothing while a node is in service.'
-    status:'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a problem or is out of service, or the log has no majority. Exit code 2: no node answers.'
+    drain:'Move a running node'"'"'s files to the other nodes and wait until the move is complete. The node keeps serving clients but stores no new files. The drain continues even if you interrupt this command or restart the node. When it finishes, stop the node and run `bleepstore cluster remove`.'
+    export:'Copy all data from the running cluster into the new directory DIR. To serve the copy from a single server, run `bleepstore serve DIR` with `metadata.engine: sqlite`. The cluster stays available, but writes made after this command starts may be missing from the copy.'
+    join:'Run this on the new machine, with its configuration. It checks that the cluster is reachable and accepts the node, and creates the node'"'"'s id. Then run `bleepstore serve` with the same arguments to join. A removed node can rejoin in the same way and keeps its data.'
+    leave:'Use this if a majority of the nodes is permanently lost and the rest refuse writes. It converts a stopped node'"'"'s data for use by a single server (`metadata.engine: sqlite`) or by the first node of a new cluster. The result contains all metadata that this node has applied, all small objects, and the files stored on this node. If a majority still works, use `bleepstore cluster export` instead.'
+    remove:'Remove a stopped node whose disk will not return. The other nodes create new copies of its files and stop tracking deleted files for it. The command fails if a file has no copy on any other reachable node. To add the node again, run `bleepstore cluster join` on its machine.'
+    rescue-log:'Use this if the status reports log-quorum-lost. It drops replaced and removed nodes from the Raft log, so that new copies of the log can be created. Writes continue. Never start a node from one of their old disks again. In any other state, the command changes nothing.'
+    restart-log:'Use this if the nodes have stopped because the Raft log has lost entries. Start all nodes first. The node with the most up-to-date metadata starts a new log, and the other nodes copy its metadata. The command changes nothing while a node is in service.'
+    status:'Show the state of all nodes, as reported by the nodes in the configuration. Exits with 1 if a node has a problem or is out of service, or if the Raft log has no majority. Exits with 2 if no node responds.'
   )
   _describe 'bleepstore cluster commands' _commands
 }
@@ -143,7 +143,7 @@ _shtab_bleepstore_cluster_commands() {
 _shtab_bleepstore_config_commands() {
   local _commands=(
     check:'report errors in the configuration'
-    init:'write a sample file with comments'
+    init:'write a commented sample file'
     schema:'print the JSON Schema of the configuration file'
     show:'print the current settings, with secrets as ***'
   )
@@ -152,17 +152,17 @@ _shtab_bleepstore_config_commands() {
 
 _shtab_bleepstore_disks_commands() {
   local _commands=(
-    add:'Use a further disk for new files, while the server runs or not. For a disk that the store already has, this ends a drain, records a new path, or rebuilds a lost list of disks.'
-    drain:'Move all files of a disk to the other disks, and wait until it is empty. `bleepstore disks add` cancels the drain. The exit code is 1 if files cannot be moved.'
-    forget:'Remove a drained disk from the list, or give up a dead disk. For a dead disk the command lists the objects that are lost, and asks before it changes anything.'
-    list:'Show size, use and state of each disk. The exit code is 1 if a disk is missing.'
+    add:'Add a disk for new files, whether or not the server is running. For a disk that the store already has, this cancels a drain, records a new path, or rebuilds a lost disk list.'
+    drain:'Move all files from a disk to the other disks, and wait until it is empty. `bleepstore disks add` cancels the drain. The exit code is 1 if files cannot be moved.'
+    forget:'Remove a drained disk from the list, or abandon a dead disk. For a dead disk the command lists the lost objects, and asks for confirmation before it changes anything.'
+    list:'Show the size, usage and state of each disk. The exit code is 1 if a disk is missing.'
   )
   _describe 'bleepstore disks commands' _commands
 }
 
 _shtab_bleepstore_events_commands() {
   local _commands=(
-    status:'Show what waits for each notification target, and its last answer.'
+    status:'Show each notification target'"'"'s backlog and last response.'
     test:'Deliver a test event to a notification target.'
   )
   _describe 'bleepstore events commands' _commands
@@ -170,9 +170,9 @@ _shtab_bleepstore_events_commands() {
 
 _shtab_bleepstore_key_commands() {
   local _commands=(
-    add:'Put a new root key first in its file.'
+    add:'Add a new root key at the top of the key file.'
     create:'Create a file with a new key, for objects or for backups.'
-    rotate:'Use new data keys for new objects, and wrap all data keys with the present root key.'
+    rotate:'Use new data keys for new objects, and wrap all data keys with the current root key.'
   )
   _describe 'bleepstore key commands' _commands
 }
@@ -180,7 +180,7 @@ _shtab_bleepstore_key_commands() {
 _shtab_bleepstore_plugin_commands() {
   local _commands=(
     backend:'a storage backend with passing tests'
-    new:'write the files of a package'
+    new:'generate a plugin package'
   )
   _describe 'bleepstore plugin commands' _commands
 }
@@ -196,7 +196,7 @@ _shtab_bleepstore_replication_commands() {
   local _commands=(
     add:'Add a rule that copies a bucket to a target.'
     check:'Compare a bucket with its targets, version by version.'
-    remove:'Remove a rule; the copies stay.'
+    remove:'Remove a rule; existing copies are kept.'
     status:'Show the lag and the last error of each rule.'
   )
   _describe 'bleepstore replication commands' _commands
@@ -205,19 +205,19 @@ _shtab_bleepstore_replication_commands() {
 _shtab_bleepstore_snapshot_commands() {
   local _commands=(
     add:'Take a snapshot of a bucket.'
-    list:'List the snapshots of a bucket.'
-    remove:'Delete a snapshot; the bucket and its forks stay as they are.'
+    list:'List a bucket'"'"'s snapshots.'
+    remove:'Delete a snapshot; the bucket and its forks are not affected.'
   )
   _describe 'bleepstore snapshot commands' _commands
 }
 
 _shtab_bleepstore_user_commands() {
   local _commands=(
-    add:'create a user and print its keys'
-    key:'create and print new keys for a user'
-    list:'show users with their rights and keys'
-    remove:'delete a user and its keys'
-    session:'Print temporary keys for a shell. The session belongs to the key that signs the command, by default that of the first account. For a session of a user, set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user.'
+    add:'create a user and print its credentials'
+    key:'create and print a new access key for a user'
+    list:'list users with their permissions and access keys'
+    remove:'delete a user and its access keys'
+    session:'Print temporary credentials for a shell. The session belongs to the access key that signs the request, by default the root account'"'"'s. To create a session for a user, set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to that user'"'"'s credentials.'
   )
   _describe 'bleepstore user commands' _commands
 }
@@ -247,9 +247,9 @@ _shtab_bleepstore_admin_analytics_defaults_added=0
 _shtab_bleepstore_admin_analytics_run_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the bucket that is analysed:"
+  ":the bucket to analyze:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -259,7 +259,7 @@ _shtab_bleepstore_admin_configuration_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--changed[only settings that differ from the default]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -269,7 +269,7 @@ _shtab_bleepstore_admin_configuration_defaults_added=0
 _shtab_bleepstore_admin_confirm_clock_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -279,13 +279,13 @@ _shtab_bleepstore_admin_confirm_clock_defaults_added=0
 _shtab_bleepstore_admin_explain_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--source-ip[assume that the client has this address]:ADDRESS:"
-  "--as-key[WHO is an access key, even if a user has the same name]"
-  "--token-file[read the session token from this file, or with - from standard input]:FILE:_files"
+  "--as-key[treat WHO as an access key, even if a user has the same name]"
+  "--token-file[read the session token from this file (- for standard input)]:FILE:_files"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":a user, an access key, a temporary access key with its token in \$AWS_SESSION_TOKEN, or anonymous:"
-  ":action as in policies\: s3\:GetObject, or GetObject:"
+  ":policy action\: s3\:GetObject, or GetObject:"
   ":or an ARN or \'\*\' for actions such as iam\:CreateUser, which only the user\'s policies allow:"
 )
 
@@ -302,7 +302,7 @@ _shtab_bleepstore_admin_inventory_defaults_added=0
 _shtab_bleepstore_admin_inventory_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -312,9 +312,9 @@ _shtab_bleepstore_admin_inventory_list_defaults_added=0
 _shtab_bleepstore_admin_inventory_run_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the bucket that the reports describe:"
+  ":the bucket to report on:"
   ":only this configuration (default\: all enabled):"
 )
 
@@ -324,7 +324,7 @@ _shtab_bleepstore_admin_inventory_run_defaults_added=0
 _shtab_bleepstore_admin_keep_deleted_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET:"
   ":number of days, such as 30d, or off:"
@@ -336,7 +336,7 @@ _shtab_bleepstore_admin_keep_deleted_defaults_added=0
 _shtab_bleepstore_admin_log_level_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":debug, info, warning or error\; applies until the server restarts:"
 )
@@ -346,11 +346,11 @@ _shtab_bleepstore_admin_log_level_defaults_added=0
 
 _shtab_bleepstore_admin_quota_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--account[quota of all buckets of this account together]:ACCESS_KEY:"
+  "--account[combined quota for all of this account\'s buckets]:ACCESS_KEY:"
   "--size[maximum size, such as 50GiB, or none]:SIZE:"
   "--objects[maximum number of objects, or none]:N:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the bucket:"
 )
@@ -365,9 +365,9 @@ _shtab_bleepstore_admin_requests_options=(
   {--verbose,-v}"[also show path, query, headers, and the keys of a batch delete]"
   "--errors[only failed requests]"
   "--bucket[only requests to this bucket]:NAME:"
-  "--user[only requests of this user or account\; \'-\' for requests without a valid signature]:NAME:"
+  "--user[only requests from this user or account\; \'-\' for requests without a valid signature]:NAME:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -377,7 +377,7 @@ _shtab_bleepstore_admin_requests_defaults_added=0
 _shtab_bleepstore_admin_server_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -387,7 +387,7 @@ _shtab_bleepstore_admin_server_defaults_added=0
 _shtab_bleepstore_admin_tasks_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -398,7 +398,7 @@ _shtab_bleepstore_admin_uploads_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--abort[abort the upload with this id and delete its parts]:ID:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":only uploads to this bucket, or to its keys with this prefix:"
 )
@@ -409,7 +409,7 @@ _shtab_bleepstore_admin_uploads_defaults_added=0
 _shtab_bleepstore_admin_usage_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -426,7 +426,7 @@ _shtab_bleepstore_alerts_defaults_added=0
 _shtab_bleepstore_alerts_test_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -437,14 +437,14 @@ _shtab_bleepstore_backup_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--verify[with a folder\: read all data in DEST, and copy damaged files again]"
-  "--keep-days[keep the previous state this long if much is removed from it\; 0\: never (default\: 30)]:DAYS:"
-  "--allow-unmounted[write to DEST although its disk seems not to be mounted]"
-  "--ended[copy nothing, and record that backups to DEST and the folders in it have ended on purpose]"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--keep-days[how long to keep the previous state when a run removes a lot of data\; 0 keeps none (default\: 30)]:DAYS:"
+  "--allow-unmounted[write to DEST even if its disk does not appear to be mounted]"
+  "--ended[copy nothing\; record that you have stopped backing up to DEST and its subfolders]"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--take-over[with a URL\: continue the backups that another copy of this store has made there]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":a URL (s3\:\/\/, gs\:\/\/, az\:\/\/, file\:\/\/) for encrypted backups with a history\; a folder without file\:\/\/ gets one plain copy, which each run updates (default\: backup.to):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":a URL (s3\:\/\/, gs\:\/\/, az\:\/\/, file\:\/\/) for encrypted backups with a history\; or a folder (without file\:\/\/) for a single unencrypted copy, which each run updates (default\: backup.to):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -460,12 +460,12 @@ _shtab_bleepstore_backups_defaults_added=0
 _shtab_bleepstore_backups_check_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--json[print JSON]"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the backup URL (default\: backup.to, or else the URL that DIR was last backed up to):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -474,14 +474,14 @@ _shtab_bleepstore_backups_check_defaults_added=0
 _shtab_bleepstore_backups_find_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--json[print JSON]"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
   "--limit[print only the first N states]:N:"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":a bucket, and the beginning of the keys:"
-  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":a bucket and a key prefix:"
+  ":the backup URL (default\: backup.to, or else the URL that DIR was last backed up to):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -490,15 +490,15 @@ _shtab_bleepstore_backups_find_defaults_added=0
 _shtab_bleepstore_backups_get_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--json[print JSON]"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  "--to[another key or folder as s3\:\/\/BUCKET\/KEY, or a local path that begins with \/, .\/ or ..\/\; a key is put into a bucket, a directory, or a folder that ends with a slash]:DEST:_files -/"
+  "--to[another key or folder as s3\:\/\/BUCKET\/KEY, or a local path that begins with \/, .\/ or ..\/\; if this is a bucket, a directory or ends with a slash, a single object is placed inside it]:DEST:_files -/"
   "--overwrite[replace objects or files that differ, by default from the newest backup that has the key or folder]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
   ":a key, a folder or a whole bucket:"
-  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+  ":the backup URL (default\: backup.to, or else the URL that DIR was last backed up to):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -507,10 +507,10 @@ _shtab_bleepstore_backups_get_defaults_added=0
 _shtab_bleepstore_backups_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the backup URL (default\: backup.to, or else the URL that DIR was last backed up to):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -519,12 +519,12 @@ _shtab_bleepstore_backups_list_defaults_added=0
 _shtab_bleepstore_backups_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
   "--json[print JSON]"
-  "--yes[do not ask for a confirmation]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
-  "(*):the number of a backup in \`bleepstore backups\`, a range such as 3-7, or strays for stray files:"
+  "--yes[do not ask for confirmation]"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the backup URL (default\: backup.to, or else the URL that DIR was last backed up to):"
+  "(*):a backup number from \`bleepstore backups\`, a range such as 3-7, or strays for stray files:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -540,22 +540,22 @@ _shtab_bleepstore_batch_defaults_added=0
 _shtab_bleepstore_batch_acl_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--set[the canned ACL\: private, public-read, public-read-write, authenticated-read, bucket-owner-read, bucket-owner-full-control]:ACL:(private public-read public-read-write authenticated-read bucket-owner-read bucket-owner-full-control)"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -566,9 +566,9 @@ _shtab_bleepstore_batch_acl_defaults_added=0
 _shtab_bleepstore_batch_cancel_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the id of the job:"
+  ":the job id:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -577,9 +577,9 @@ _shtab_bleepstore_batch_cancel_defaults_added=0
 _shtab_bleepstore_batch_confirm_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the id of the job:"
+  ":the job id:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -587,24 +587,24 @@ _shtab_bleepstore_batch_confirm_defaults_added=0
 
 _shtab_bleepstore_batch_copy_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--to[s3\:\/\/BUCKET\[\/FOLDER\]. Each copy has the whole key of its source below the folder]:URL:"
+  "--to[s3\:\/\/BUCKET\[\/FOLDER\]. Each copy is stored under the folder with its full source key]:URL:"
   "--new-storage-class[storage class of the copies]:CLASS:"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -614,22 +614,22 @@ _shtab_bleepstore_batch_copy_defaults_added=0
 
 _shtab_bleepstore_batch_delete_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -640,22 +640,22 @@ _shtab_bleepstore_batch_delete_defaults_added=0
 _shtab_bleepstore_batch_encrypt_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--key[name or ARN of the KMS key]:key:"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -666,22 +666,22 @@ _shtab_bleepstore_batch_encrypt_defaults_added=0
 _shtab_bleepstore_batch_legal_hold_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--set[the new status]:set:(on off)"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -692,7 +692,7 @@ _shtab_bleepstore_batch_legal_hold_defaults_added=0
 _shtab_bleepstore_batch_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -703,24 +703,24 @@ _shtab_bleepstore_batch_retention_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--mode[the new mode]:mode:(GOVERNANCE COMPLIANCE)"
   "--remove[remove the retention]"
-  "--until[end of the retention\: 30d (from now), 2030-01-31 or 2030-01-31T10\:05Z]:TIME:"
-  "--bypass-governance[also shorten or remove a retention in mode GOVERNANCE]"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--until[end of the retention period\: 30d (from now), 2030-01-31 or 2030-01-31T10\:05Z]:TIME:"
+  "--bypass-governance[allow shortening or removing GOVERNANCE retention]"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -731,9 +731,9 @@ _shtab_bleepstore_batch_retention_defaults_added=0
 _shtab_bleepstore_batch_show_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the id of the job:"
+  ":the job id:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -743,22 +743,22 @@ _shtab_bleepstore_batch_tag_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "*--add[add this tag or change its value, and keep the other tags (repeatable)]:KEY=VALUE:"
   "*--set[remove all other tags, and set this one (repeatable)]:KEY=VALUE:"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -768,22 +768,22 @@ _shtab_bleepstore_batch_tag_defaults_added=0
 
 _shtab_bleepstore_batch_untag_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
-  "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
-  "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"
-  "--larger-than[more bytes than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
-  "--smaller-than[fewer bytes than SIZE]:SIZE:"
+  "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of an inventory\'s manifest.json]:URL:"
+  "--keys[a local file of literal object keys in the SOURCE bucket, one per line\; - reads standard input]:FILE:_files"
+  "*--suffix[the key ends with TEXT (repeatable\: any may match)]:TEXT:"
+  "--larger-than[larger than SIZE, such as 100, 500KB or 2GiB]:SIZE:"
+  "--smaller-than[smaller than SIZE]:SIZE:"
   "--older-than[written before TIME\: 30d (ago) or 2026-01-31T10\:05]:TIME:"
   "--newer-than[written after TIME]:TIME:"
-  "*--storage-class[in this storage class (repeatable\: in any of them)]:CLASS:"
-  "*--tag[with this tag (repeatable\: with all of them)]:KEY=VALUE:"
+  "*--storage-class[in this storage class (repeatable\: any may match)]:CLASS:"
+  "*--tag[with this tag (repeatable\: all must match)]:KEY=VALUE:"
   "--dry-run[list the objects, but change nothing]"
-  "--yes[do not ask for a confirmation]"
-  "--report[write the result for each object below s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
+  "--yes[do not ask for confirmation]"
+  "--report[write the result for each object under s3\:\/\/BUCKET\[\/PREFIX\]]:URL:"
   "--priority[jobs with a higher number run first (default\: 10)]:N:"
-  "--no-wait[return when the job has started]"
+  "--no-wait[return as soon as the job has started]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\[\/PREFIX\]\: all objects whose keys begin with the prefix:"
 )
@@ -794,9 +794,9 @@ _shtab_bleepstore_batch_untag_defaults_added=0
 _shtab_bleepstore_batch_wait_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the id of the job:"
+  ":the job id:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -811,9 +811,9 @@ _shtab_bleepstore_cluster_defaults_added=0
 
 _shtab_bleepstore_cluster_dev_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  {-n,--nodes}"[number of nodes (3)]:N:"
-  "--port[S3 port of the first node (9000)\; if it is in use, the next free ports are used]:port:"
-  ":directory for the data of the nodes:_files -/"
+  {-n,--nodes}"[number of nodes (default\: 3)]:N:"
+  "--port[S3 port of the first node (default\: 9000)\; if it is in use, the next free ports are used]:port:"
+  ":directory for the nodes\' data:_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -822,11 +822,11 @@ _shtab_bleepstore_cluster_dev_defaults_added=0
 _shtab_bleepstore_cluster_drain_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--no-wait[return when the drain has begun]"
-  "--undo[end the drain\: the node gets its files back]"
+  "--no-wait[return as soon as the drain has started]"
+  "--undo[cancel the drain and move the files back to the node]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":id or address of the node, see \`bleepstore cluster status\`:"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":node id or address, as shown by \`bleepstore cluster status\`:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -836,7 +836,7 @@ _shtab_bleepstore_cluster_export_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -846,9 +846,9 @@ _shtab_bleepstore_cluster_join_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--replace[also remove the node OLD, which must be stopped and must not return]:OLD:"
-  "--force[with --replace\: remove the node even if files lose their last copy]"
+  "--force[with --replace\: remove the node even if it holds the last copy of some files]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -858,7 +858,7 @@ _shtab_bleepstore_cluster_leave_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -867,10 +867,10 @@ _shtab_bleepstore_cluster_leave_defaults_added=0
 _shtab_bleepstore_cluster_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--force[remove the node even if files lose their last copy]"
+  "--force[remove the node even if it holds the last copy of some files]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":id or address of the node, see \`bleepstore cluster status\`:"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":node id or address, as shown by \`bleepstore cluster status\`:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -880,7 +880,7 @@ _shtab_bleepstore_cluster_rescue_log_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -889,9 +889,9 @@ _shtab_bleepstore_cluster_rescue_log_defaults_added=0
 _shtab_bleepstore_cluster_restart_log_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--force[continue if only most nodes answer, or if the log elects no leader\; writes that are in the metadata of none of these nodes are lost]"
+  "--force[continue even if only a majority of the nodes responds, or if the Raft log cannot elect a leader\; writes that none of these nodes has applied are lost]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -901,7 +901,7 @@ _shtab_bleepstore_cluster_status_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[as JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -911,7 +911,7 @@ _shtab_bleepstore_compact_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -937,7 +937,7 @@ _shtab_bleepstore_config_check_options=(
   "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--strict[fail if there is a warning]"
-  ":the same as --config FILE:_files"
+  ":same as --config FILE:_files"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -964,7 +964,7 @@ _shtab_bleepstore_config_show_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the same as --config FILE:_files"
+  ":same as --config FILE:_files"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -977,11 +977,11 @@ _shtab_bleepstore_conformance_options=(
   "--secret-key[SECRET]:SECRET:"
   "--profile[profile in the AWS configuration]:NAME:"
   "--region[region of the server (default\: us-east-1)]:NAME:"
-  "--alt-access-key[keys of a second account\; without them, tests with two accounts are skipped]:KEY:"
+  "--alt-access-key[credentials for a second account\; without them, tests with two accounts are skipped]:KEY:"
   "--alt-secret-key[SECRET]:SECRET:"
   "--ca-bundle[CA certificates that the client trusts (default\: \$AWS_CA_BUNDLE)]:FILE:_files"
   "-k[run only matching tests, such as -k \'listing and not v1\']:EXPR:"
-  "--timeout[timeout of one test\: seconds, or a duration such as 5m (default\: 120)]:DURATION:"
+  "--timeout[timeout per test\: seconds, or a duration such as 5m (default\: 120)]:DURATION:"
   "--json[print all results as JSON instead of the table, or write them to FILE]:FILE:_files"
 )
 
@@ -991,8 +991,8 @@ _shtab_bleepstore_conformance_defaults_added=0
 _shtab_bleepstore_console_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--endpoint[URL of an S3 server]:URL:"
-  "--region[region for which requests are signed (default\: us-east-1)]:region:"
-  "--port[port on 127.0.0.1\; 0\: a free one (default\: 9001)]:port:"
+  "--region[region used to sign requests (default\: us-east-1)]:region:"
+  "--port[port on 127.0.0.1\; 0 picks a free port (default\: 9001)]:port:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1009,7 +1009,7 @@ _shtab_bleepstore_disks_add_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
   ":an empty folder on the new disk, such as its mount point:"
 )
 
@@ -1020,9 +1020,9 @@ _shtab_bleepstore_disks_drain_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  "--no-wait[only begin the drain\; the server does it]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the folder of the disk:"
+  "--no-wait[start the drain and return\; the server moves the files]"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the disk\'s folder:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1032,10 +1032,10 @@ _shtab_bleepstore_disks_forget_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  "*--also[another dead disk to give up at the same time\; can be repeated]:DISK:"
-  "--yes[do not ask for a confirmation]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the path of the disk, see \`bleepstore disks\`:"
+  "*--also[another dead disk to abandon at the same time (repeatable)]:DISK:"
+  "--yes[do not ask for confirmation]"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the disk\'s path, as shown by \`bleepstore disks\`:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1045,7 +1045,7 @@ _shtab_bleepstore_disks_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1061,7 +1061,7 @@ _shtab_bleepstore_events_defaults_added=0
 _shtab_bleepstore_events_status_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -1071,9 +1071,9 @@ _shtab_bleepstore_events_status_defaults_added=0
 _shtab_bleepstore_events_test_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":its name in notifications.targets:"
+  ":a target name from notifications.targets:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1082,19 +1082,19 @@ _shtab_bleepstore_events_test_defaults_added=0
 _shtab_bleepstore_export_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the profile of boto3, otherwise AWS)]:URL:"
-  "--profile[profile of the AWS configuration with the credentials (default\: the credentials that boto3 finds)]:NAME:"
+  "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
+  "--profile[AWS profile to take credentials from (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "*--bucket[only this bucket (repeatable)]:BUCKET[/PREFIX]:"
   "--json[print a JSON object for each finding, and a summary]"
   "--prefix[only keys with this prefix]:TEXT:"
   "--overwrite[replace objects that differ]"
   "--verify[read all copies and compare their digests]"
-  "--dry-run[change nothing, show what would be done]"
+  "--dry-run[show what would be done without changing anything]"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  "--key-file[with the URL of backups in place of DIR\: their key (default\: backup.key_file)]:FILE:_files"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  "--key-file[key file for the backups, if DIR is a backup URL (default\: backup.key_file)]:FILE:_files"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
   ":a directory, which gets a subdirectory for each bucket, or s3\:\/\/\[BUCKET\[\/PREFIX\]\]:_files -/"
 )
 
@@ -1103,16 +1103,16 @@ _shtab_bleepstore_export_defaults_added=0
 
 _shtab_bleepstore_find_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--words[words that the key must have, in any order\; accents are ignored, and \* is a wildcard\: \'\*.pdf\']:WORDS:"
+  "--words[words that the key must contain, in any order\; accents are ignored, and \* is a wildcard\: \'\*.pdf\']:WORDS:"
   "--prefix[only objects whose keys start with PREFIX]:prefix:"
-  "--newest[show the newest objects first (default\: in the order of their keys)]"
-  "--biggest[show the biggest objects first (default\: in the order of their keys)]"
+  "--newest[show the newest objects first (default\: sorted by key)]"
+  "--biggest[show the biggest objects first (default\: sorted by key)]"
   "--limit[maximum number of objects (default\: 20 with --newest or --biggest, otherwise all)]:N:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET\[\/PREFIX\]:"
-  ":a part of the object\'s key, in upper or lower case (default\: find all objects):"
+  ":part of the object key, case-insensitive (default\: find all objects):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1121,7 +1121,7 @@ _shtab_bleepstore_find_defaults_added=0
 _shtab_bleepstore_fork_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the bucket to copy\; with \@NAME, one of its snapshots:"
   ":the name of the new bucket:"
@@ -1132,12 +1132,12 @@ _shtab_bleepstore_fork_defaults_added=0
 
 _shtab_bleepstore_health_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--endpoint[URL of the server (default\: from the configuration)]:URL:"
-  "--files[a node of a cluster must also have fetched its files]"
-  "--wait[ask again for up to this time, such as 2h]:TIME:"
+  "--endpoint[server URL (default\: from the configuration)]:URL:"
+  "--files[in a cluster, also require that the node has fetched its files]"
+  "--wait[keep retrying for up to this long, such as 2h]:TIME:"
   "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the same as --endpoint URL:"
+  ":same as --endpoint URL:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1147,19 +1147,19 @@ _shtab_bleepstore_import_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--into[import all of SOURCE into this bucket]:BUCKET:"
-  "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the profile of boto3, otherwise AWS)]:URL:"
-  "--profile[profile of the AWS configuration with the credentials (default\: the credentials that boto3 finds)]:NAME:"
+  "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
+  "--profile[AWS profile to take credentials from (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "--replica[import all versions and delete markers of an S3 server, as replicas\: the later write wins]"
-  "--settings[also copy policy, versioning, lifecycle rules and the other settings of an S3 server\'s buckets]"
+  "--settings[also copy bucket settings from an S3 server, such as policies, versioning and lifecycle rules]"
   "--claim[take over the objects of a gateway whose metadata.db is lost]"
   "*--bucket[only this bucket (repeatable)]:BUCKET[/PREFIX]:"
   "--json[print a JSON object for each finding, and a summary]"
   "--prefix[only keys with this prefix]:TEXT:"
   "--overwrite[replace objects that differ]"
   "--verify[read all copies and compare their digests]"
-  "--dry-run[change nothing, show what would be done]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  "--dry-run[show what would be done without changing anything]"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
   ":a directory of buckets, or s3\:\/\/\[BUCKET\[\/PREFIX\]\] (default\: the cloud behind a gateway):"
 )
 
@@ -1176,7 +1176,7 @@ _shtab_bleepstore_key_defaults_added=0
 _shtab_bleepstore_key_add_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  ":the file of encryption.root_key_file:_files"
+  ":the file set in encryption.root_key_file:_files"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1185,7 +1185,7 @@ _shtab_bleepstore_key_add_defaults_added=0
 _shtab_bleepstore_key_create_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  ":the new file, outside of the data directory:_files"
+  ":the new file, outside the data directory:_files"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1194,10 +1194,10 @@ _shtab_bleepstore_key_create_defaults_added=0
 _shtab_bleepstore_key_rotate_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--force[continue although the root key is lost\: new objects can be written, old ones stay unreadable]"
-  "--skip-silent-nodes[in a cluster\: continue although nodes do not answer\; give them the root key before they start]"
+  "--force[continue even if the root key is lost\: new objects can be written, old ones stay unreadable]"
+  "--skip-silent-nodes[in a cluster\: continue even if nodes do not answer\; give them the root key before they start]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1205,10 +1205,10 @@ _shtab_bleepstore_key_rotate_defaults_added=0
 
 _shtab_bleepstore_lifecycle_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--days[what is deleted within N days, or within a duration such as 36h, rounded up to days (default\: 1)]:N:"
+  "--days[show what will be deleted within N days, or within a duration such as 36h, rounded up to days (default\: 1)]:N:"
   "--disabled[treat disabled rules as enabled]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET\[\/KEY\]:"
   ":show what each rule does to this object:"
@@ -1221,9 +1221,9 @@ _shtab_bleepstore_mv_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--overwrite[replace existing objects]"
   "--dry-run[show the renames, but change nothing]"
-  "--yes[do not ask if lifecycle rules would delete the moved files]"
+  "--yes[skip confirmation when lifecycle rules would delete the moved files]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\/KEY, or s3\:\/\/BUCKET\/PREFIX\/ for all objects with this prefix:"
   ":the new key or prefix, in the same bucket:"
@@ -1250,7 +1250,7 @@ _shtab_bleepstore_plugin_new_backend_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--native[store each object under its bucket and key (for clouds)\; otherwise the server chooses names]"
   "--json[print JSON]"
-  ":name for the setting storage.backend\: a-z, 0-9 and _:"
+  ":name to use in storage.backend\: a-z, 0-9 and _:"
   ":new folder (default\: bleepstore-backend-NAME):_files -/"
 )
 
@@ -1270,7 +1270,7 @@ _shtab_bleepstore_presign_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--expires[how long the URL is valid\: seconds, or a duration such as 12h, up to 7d (default\: 1h)]:DURATION:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":get to download the object (default), put to upload it:"
   ":s3\:\/\/BUCKET\/KEY:"
@@ -1283,10 +1283,10 @@ _shtab_bleepstore_rekey_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "*--bucket[only this bucket\; can be repeated]:BUCKET[/PREFIX]:"
-  "--prefix[only keys that begin with this text]:prefix:"
-  "--dry-run[count the versions, and rewrite none]"
+  "--prefix[only object keys that begin with this text]:prefix:"
+  "--dry-run[count the versions without rewriting them]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1304,11 +1304,11 @@ _shtab_bleepstore_replication_add_options=(
   "--prefix[copy only keys that start with this text]:prefix:"
   "--no-existing[copy only versions written from now on]"
   "--no-delete-markers[do not copy delete markers]"
-  "--versioning[enable versioning of the buckets of this server that lack it, without asking]"
+  "--versioning[enable versioning on this server\'s buckets if needed, without asking]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the bucket that is copied:"
+  ":the source bucket:"
   ":a name in replication.targets, or another bucket:"
 )
 
@@ -1317,14 +1317,14 @@ _shtab_bleepstore_replication_add_defaults_added=0
 
 _shtab_bleepstore_replication_check_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--target[only this target (default\: all of the bucket)]:NAME:"
-  "--prefix[only objects whose keys begin with this]:prefix:"
+  "--target[only this target (default\: all of the bucket\'s targets)]:NAME:"
+  "--prefix[only objects whose keys begin with this prefix]:prefix:"
   "--deep[also compare metadata, tags, retention, legal hold and bytes]"
   "--repair[queue missing, different and failed versions again]"
-  "--replicas[include versions that this bucket got by replication]"
-  "--list-target-only[list the versions that only the target has]"
+  "--replicas[include versions that this bucket received through replication]"
+  "--list-target-only[list the versions that exist only on the target]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET\[\/PREFIX\]:"
 )
@@ -1337,11 +1337,11 @@ _shtab_bleepstore_replication_remove_options=(
   "--prefix[only rules with exactly this prefix\; \'\' for rules without one]:prefix:"
   "--rule[only the rule with this id]:ID:"
   "--all[remove all matching rules, if there are several]"
-  "--yes[do not ask for a confirmation]"
+  "--yes[do not ask for confirmation]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":the bucket that is copied\; with a prefix, only rules with exactly this prefix:"
+  ":the source bucket\; with a prefix, only rules with exactly this prefix:"
   ":only rules with this target:"
 )
 
@@ -1351,7 +1351,7 @@ _shtab_bleepstore_replication_remove_defaults_added=0
 _shtab_bleepstore_replication_status_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":default\: all buckets:"
 )
@@ -1366,7 +1366,7 @@ _shtab_bleepstore_rescan_options=(
   "--verify[also compare headers and metadata, read all data, and compare digests]"
   "*--bucket[only this bucket (repeatable)]:BUCKET:"
   "--json[print a JSON object for each finding, and a summary]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1377,14 +1377,14 @@ _shtab_bleepstore_restore_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
-  "--missing[bring back only the files and data keys that the existing store lacks, also while its server runs]"
-  "*--disk[create the store with this further disk, and spread the files (repeatable)]:FOLDER:_files -/"
-  "--verify[read and check all restored data\; with --missing, all files of the store]"
-  "--trial[create a store that sends nothing out, expires nothing, and only reads a served folder or a cloud]"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
+  "--missing[restore only the files and data keys that the existing store is missing\; its server may be running]"
+  "*--disk[create the store with this additional disk, and spread the files across all disks (repeatable)]:FOLDER:_files -/"
+  "--verify[read and check all restored data\; with --missing, all files in the store]"
+  "--trial[make a test restore\: the new store sends nothing out, expires nothing, and never writes to a served folder or a cloud]"
   "--json[print JSON]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the folder of the backup, or the URL of backups:"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+  ":the backup folder or URL:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1393,15 +1393,15 @@ _shtab_bleepstore_restore_defaults_added=0
 _shtab_bleepstore_salvage_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--backup[take from this backup, a folder or a URL, what the damaged ranges contained]:BACKUP:"
+  "--backup[fill in the damaged ranges from this backup (a folder or a URL)]:BACKUP:"
   "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
   "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
-  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
-  "*--node[also take files from the data directory of another node of the cluster (repeatable)]:FOLDER:_files -/"
-  "*--disk[a further disk of the old store, if it has moved, or the first disk or list is lost (repeatable)]:FOLDER:_files -/"
-  "*--new-disk[an empty directory that becomes a further disk of the new store (repeatable)]:FOLDER:_files -/"
+  "--key-file[with a URL\: the file with the backup key (default\: backup.key_file)]:FILE:_files"
+  "*--node[also take files from the data directory of another cluster node (repeatable)]:FOLDER:_files -/"
+  "*--disk[an additional disk of the old store, if it has moved or if the first disk or the disk list is lost (repeatable)]:FOLDER:_files -/"
+  "*--new-disk[an empty directory that becomes an additional disk of the new store (repeatable)]:FOLDER:_files -/"
   "--json[print a JSON object for each finding, and a summary]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
   ":a new or empty directory for the new store:"
 )
 
@@ -1411,11 +1411,11 @@ _shtab_bleepstore_salvage_defaults_added=0
 _shtab_bleepstore_scrub_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--quick[compare only the names of the files]"
+  "--quick[compare only file names]"
   "--quarantine[move damaged files to quarantine\/]"
   "--trash[move files that belong to no object to trash\/]"
   "--json[print a JSON object for each finding, and a summary]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1426,18 +1426,18 @@ _shtab_bleepstore_serve_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--host[address to listen on (default\: 127.0.0.1)]:host:"
   "--port[port to listen on (default\: 9000)\; 0 selects a free port]:port:"
-  "--console-address[address of the console (default\: port 9001)\; \'off\' turns the console off]:[HOST]:PORT:"
+  "--console-address[console address (default\: port 9001)\; \'off\' turns the console off]:[HOST]:PORT:"
   "--workers[number of worker processes (default\: auto)]:N:"
   "*--bucket[create this bucket if it does not exist (repeatable)]:NAME[:public-read]:"
-  "--files[serve the files in FOLDER as they are\: each folder in it is a bucket, and DIR has only metadata]:FOLDER:_files -/"
+  "--files[serve the files in FOLDER in place\: each subfolder is a bucket, and DIR holds only metadata]:FOLDER:_files -/"
   "--as-bucket[with --files\: serve FOLDER itself as the only bucket, with this name]:NAME:"
-  "*--exclude[with --files\: do not serve this name, now or at later starts, until \!NAME lifts it (repeatable)]:NAME:"
+  "*--exclude[with --files\: do not serve this name\; remembered across restarts until you pass \!NAME (repeatable)]:NAME:"
   "--read-only[with --files\: refuse uploads and deletes]"
-  "--for-tests[serve a store for tests, which can fail requests and age buckets\; DIR must be new or such a store]"
-  "--lenient[accept any keys, clocks and names that tests invent\; needs --for-tests and a loopback address]"
+  "--for-tests[run a test server, which can fail requests and age buckets\; DIR must be new or a test store]"
+  "--lenient[accept made-up credentials and names, and any client clock\; needs --for-tests and a loopback address]"
   "--json[when ready, print one line of JSON\: endpoint, console, access_key, secret_key, region, pid]"
   "--json-logs[write the log as JSON, one object per line]"
-  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1449,11 +1449,11 @@ _shtab_bleepstore_server_options=(
   "--console-address[address of the console (default\: port 9001)]:[HOST]:PORT:"
   "--certs-dir[directory with public.crt and private.key for HTTPS (default\: \~\/.minio\/certs)]:DIR:_files -/"
   "--config-dir[the same as --certs-dir DIR\/certs]:DIR:_files -/"
-  "--config[configuration file of BleepStore]:FILE:_files"
-  "--quiet[print no banner]"
+  "--config[BleepStore configuration file]:FILE:_files"
+  "--quiet[do not print the startup banner]"
   "--json[write the log as JSON, one object per line]"
-  "--bitnami[read ports and policies of buckets from the variables of Bitnami\'s image]"
-  "(*)::data directory (one\; default\: data_dir of the configuration):_files -/"
+  "--bitnami[read ports and bucket policies from the Bitnami image\'s environment variables]"
+  "(*)::a single data directory (default\: the data_dir setting):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1469,10 +1469,10 @@ _shtab_bleepstore_snapshot_defaults_added=0
 _shtab_bleepstore_snapshot_add_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET:"
-  ":letters, digits, dots, dashes and underscores\; by default a number of 19 digits:"
+  ":letters, digits, dots, dashes and underscores (default\: a 19-digit number):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1481,7 +1481,7 @@ _shtab_bleepstore_snapshot_add_defaults_added=0
 _shtab_bleepstore_snapshot_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET:"
 )
@@ -1491,12 +1491,12 @@ _shtab_bleepstore_snapshot_list_defaults_added=0
 
 _shtab_bleepstore_snapshot_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--yes[do not ask for a confirmation]"
+  "--yes[do not ask for confirmation]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":BUCKET:"
-  ":the name or the version of the snapshot:"
+  ":snapshot name or version:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1504,18 +1504,18 @@ _shtab_bleepstore_snapshot_remove_defaults_added=0
 
 _shtab_bleepstore_sql_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--format[json is one document, jsonl a value in each line (default\: by extension or content type)]:format:(csv json jsonl parquet)"
-  "--compression[compression of CSV and JSON (default\: by the first bytes)]:compression:(none gzip bzip2)"
-  "--no-header[the first line of CSV is a row, and the columns are _1, _2 ...]"
-  "--delimiter[character between the values of CSV, or \'tab\' (default\: by the first rows)]:CHARACTER:"
-  "--encoding[character set of CSV, such as windows-1250 (default\: by the first bytes)]:NAME:"
-  "--skip-lines[number of lines above the header of CSV (default\: a title and a line sep\=\; are skipped)]:NUMBER:"
+  "--format[json is one document, jsonl is one value per line (default\: detected from the extension or content type)]:format:(csv json jsonl parquet)"
+  "--compression[compression of CSV and JSON (default\: detected from the first bytes)]:compression:(none gzip bzip2)"
+  "--no-header[treat the first CSV line as data, and name the columns _1, _2 ...]"
+  "--delimiter[CSV field delimiter, or \'tab\' (default\: detected from the first rows)]:CHARACTER:"
+  "--encoding[CSV character encoding, such as windows-1250 (default\: detected from the first bytes)]:NAME:"
+  "--skip-lines[number of lines to skip before the CSV header (default\: skip a title and a sep\=\; line)]:NUMBER:"
   "--csv[print CSV, without a header line]"
-  "--json[print a JSON object in each line]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--json[print one JSON object per line]"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":s3\:\/\/BUCKET\/KEY:"
-  ":a query in the SQL of S3 Select (default\: show the first 20 rows):"
+  ":an S3 Select SQL query (default\: show the first 20 rows):"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1523,12 +1523,12 @@ _shtab_bleepstore_sql_defaults_added=0
 
 _shtab_bleepstore_status_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--acknowledge[first remove a past loss from the list\: its id, its kind, or all]:NAME:"
+  "--acknowledge[remove a past loss from the list first\; specify its id, its kind, or all]:NAME:"
   "--all[show more than 3 problems of one kind]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":data directory of a server on this machine (default\: the server of the configuration):_files -/"
+  ":data directory of a server on this machine (default\: the configured server):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1540,9 +1540,9 @@ _shtab_bleepstore_trace_options=(
   {--verbose,-v}"[also show path, query, headers, and the keys of a batch delete]"
   "--errors[only failed requests]"
   "--bucket[only requests to this bucket]:NAME:"
-  "--user[only requests of this user or account\; \'-\' for requests without a valid signature]:NAME:"
+  "--user[only requests from this user or account\; \'-\' for requests without a valid signature]:NAME:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -1552,12 +1552,12 @@ _shtab_bleepstore_trace_defaults_added=0
 _shtab_bleepstore_undo_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--to[the time to go back to\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z]:TIME:"
-  "--at[like --to, but a time without a fraction includes its whole second, as in lists]:TIME:"
+  "--at[like --to, but a time without fractional seconds includes that whole second, as in listings]:TIME:"
   "--snapshot[the snapshot to go back to\; needs no versioning]:NAME:"
-  "--prefix[only objects whose keys begin with this]:prefix:"
-  "--dry-run[show what would change, and change nothing]"
+  "--prefix[only objects whose keys begin with this prefix]:prefix:"
+  "--dry-run[show what would change without changing anything]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the bucket or folder\; BUCKET\@NAME is the same as --snapshot NAME:"
 )
@@ -1577,11 +1577,11 @@ _shtab_bleepstore_user_add_options=(
   "--rights[comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)\; or the name or ARN of a managed policy]:rights:"
   "--access-key[use this access key\; its secret key is read from standard input, unless an option below is given]:KEY:"
   "--secret-file[read the secret key from this file]:FILE:_files"
-  "--secret-env[read the secret key from this variable]:VARIABLE:"
+  "--secret-env[read the secret key from this environment variable]:VARIABLE:"
   "--generate-secret[generate the secret key]"
-  "--expires[end the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it has a zone)]:WHEN:"
+  "--expires[expire the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it includes a time zone)]:WHEN:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
   ": :"
@@ -1595,15 +1595,15 @@ _shtab_bleepstore_user_key_options=(
   "--disable[disable this key instead of creating one]:ACCESS_KEY:"
   "--enable[enable this key instead of creating one]:ACCESS_KEY:"
   "--remove[remove this key instead of creating one]:ACCESS_KEY:"
-  "--rights[limit the key to these rights, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)]:rights:"
+  "--rights[limit the key to these permissions, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)]:rights:"
   "--policy[limit the key to the policy in this JSON file]:FILE:_files"
   "--access-key[use this access key\; its secret key is read from standard input, unless an option below is given]:KEY:"
   "--secret-file[read the secret key from this file]:FILE:_files"
-  "--secret-env[read the secret key from this variable]:VARIABLE:"
+  "--secret-env[read the secret key from this environment variable]:VARIABLE:"
   "--generate-secret[generate the secret key]"
-  "--expires[end the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it has a zone)]:WHEN:"
+  "--expires[expire the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it includes a time zone)]:WHEN:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
   ": :"
@@ -1615,7 +1615,7 @@ _shtab_bleepstore_user_key_defaults_added=0
 _shtab_bleepstore_user_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
 )
 
@@ -1625,7 +1625,7 @@ _shtab_bleepstore_user_list_defaults_added=0
 _shtab_bleepstore_user_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
 )
@@ -1635,12 +1635,12 @@ _shtab_bleepstore_user_remove_defaults_added=0
 
 _shtab_bleepstore_user_session_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--rights[limit the session to these rights, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)\; or the name or ARN of a managed policy]:rights:"
+  "--rights[limit the session to these permissions, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)\; or the name or ARN of a managed policy]:rights:"
   "--policy[limit the session to the policy in this JSON file]:FILE:_files"
-  "--for[how long the keys are valid, 15m to 7d (default\: 1h)]:DURATION:"
-  "--name[name of the session in logs (default\: shell)]:name:"
+  "--for[how long the credentials are valid, 15m to 7d (default\: 1h)]:DURATION:"
+  "--name[session name in logs (default\: shell)]:name:"
   "--json[print JSON]"
-  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--endpoint[server URL, as used by clients (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ": :"
 )
