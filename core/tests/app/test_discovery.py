@@ -321,8 +321,8 @@ def test_error_of_failing_generator_hook_names_plugin(distribution, found):
 @pytest.mark.parametrize(
     ("returned", "message"),
     [
-        ("['x']", "must return objects of SectionSpec, but one item is 'x'"),
-        ("5", "must return a list of objects of SectionSpec, but returned 5"),
+        ("['x']", "must return instances of SectionSpec, but one item is 'x'"),
+        ("5", "must return a list of instances of SectionSpec, but returned 5"),
     ],
 )
 def test_hook_with_a_wrong_return_type_is_refused(distribution, found, returned, message):

@@ -41,7 +41,7 @@ async def test_server_without_the_key_file_names_the_users_who_cannot_sign(
     await app.start()
     try:
         (line,) = [record.message for record in caplog.records if "auth.key_file" in record.message]
-        assert "cannot sign: alice, bob. " in line
+        assert "cannot sign requests: alice, bob. " in line
         assert await app.services.users.credentials("AKIA-alice") is None
         (tmp_path / "elsewhere").rename(tmp_path / "data.key")
         assert await app.services.users.credentials("AKIA-alice") is not None

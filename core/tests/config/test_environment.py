@@ -129,8 +129,8 @@ def test_white_space_at_the_end_of_keys_in_a_file_is_removed_with_a_warning(load
     auth = loaded.settings.auth
     assert (auth.access_key, auth.users[0].secret_key.reveal()) == ("team", "t")
     first, second = loaded.warnings
-    assert first.startswith("c.yaml:2: auth.access_key: white space")
-    assert second.startswith("c.yaml:5: auth.users[0].secret_key: white space")
+    assert first.startswith("c.yaml:2: auth.access_key: trailing whitespace")
+    assert second.startswith("c.yaml:5: auth.users[0].secret_key: trailing whitespace")
 
 
 def test_secret_of_only_white_space_is_refused(load_text):

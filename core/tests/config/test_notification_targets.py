@@ -86,7 +86,9 @@ def test_wrong_target_is_refused_with_its_line_and_setting(load_text, target, me
 
 def test_two_targets_with_one_arn_are_refused(load_text):
     text = f"{JOBS}    more: {{type: webhook, url: 'http://a', arn: 'arn:minio:sqs::jobs:webhook'}}\n"
-    with pytest.raises(ConfigError, match=r"targets\.more.arn: arn:minio:sqs::jobs:webhook already names"):
+    with pytest.raises(
+        ConfigError, match=r"targets\.more.arn: arn:minio:sqs::jobs:webhook already refers to"
+    ):
         load_text(text)
 
 

@@ -181,7 +181,7 @@ def test_empty_limit_of_a_key_gets_a_warning(load_text):
     key = f'    keys:\n      - {{access_key: b, secret_key: {SECRET}, expires: "${{END}}", policy: }}\n'
     expires, policy = load_text(ENTRY + key, environ={"END": ""}).warnings
     assert expires.endswith("users[0].keys[0].expires: is empty, so the key never expires")
-    assert policy.endswith("users[0].keys[0].policy: is empty, so the key has all of its user")
+    assert policy.endswith("users[0].keys[0].policy: is empty, so the key has all of its user's permissions")
 
 
 def test_comments_and_blank_lines_are_ignored(load_text, tmp_path):

@@ -60,11 +60,11 @@ async def working(_):
 
 
 FAILURES = [
-    (raising, "raises ValueError."),
-    (cancelled, "raises CancelledError"),
+    (raising, "raised ValueError."),
+    (cancelled, "raised CancelledError"),
     (hanging, "did not finish"),
     (nonsense, "not a MetricFamily"),
-    (lambda _: None, "raises TypeError"),
+    (lambda _: None, "raised TypeError"),
     (returning(name="a b"), "not a valid metric name"),
     (returning(name="bleepstore_requests_total"), "another metric"),
     (returning(name="bleepstore_request_duration_seconds_sum"), "another metric"),
