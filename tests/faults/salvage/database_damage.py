@@ -51,6 +51,11 @@ def root_page(database: Path, name: str) -> int:
         return connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (name,)).fetchone()[0]
 
 
+def last_child(database: Path, interior_page: int) -> int:
+    at = (interior_page - 1) * PAGE + 8
+    return int.from_bytes(database.read_bytes()[at : at + 4])
+
+
 def leaves_of(database: Path, name: str) -> list[int]:
     """The leaves of a table, in the order of their keys."""
     content = database.read_bytes()

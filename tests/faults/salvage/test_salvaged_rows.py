@@ -17,6 +17,7 @@ from tests.faults.salvage.database_damage import (
     all_rows,
     change,
     flip_bit,
+    last_child,
     leaves_of,
     place_of,
     root_page,
@@ -156,14 +157,39 @@ def test_swapped_pages_cost_nothing(salvage: Salvage) -> None:
     assert not (salvage.new / "status").exists()
 
 
-def test_free_page_in_the_place_of_a_leaf_brings_no_deleted_row_back(salvage: Salvage) -> None:
-    content, leaves = salvage.database.read_bytes(), leaves_of(salvage.database, "current")
+def free_leaf_with_deleted_rows(database: Path) -> int:
+    content = database.read_bytes()
+    leaves = leaves_of(database, "current")
     pages = {at // PAGE + 1: content[at : at + PAGE] for at in range(0, len(content), PAGE)}
-    stale = next(n for n, page in pages.items() if page[0] == 10 and n not in leaves and b"prefix/04" in page)
-    swap_pages(salvage.database, leaves[15], stale)
+    return next(n for n, page in pages.items() if page[0] == 10 and n not in leaves and b"prefix/04" in page)
+
+
+def test_free_page_in_the_place_of_a_leaf_brings_no_deleted_row_back(salvage: Salvage) -> None:
+    leaf = leaves_of(salvage.database, "current")[15]
+    swap_pages(salvage.database, leaf, free_leaf_with_deleted_rows(salvage.database))
     salvage.run()
     assert salvage.missing
     assert not salvage.unexpected()
+
+
+@pytest.mark.parametrize("level", ["root", "below the root"])
+def test_free_page_in_the_place_of_an_interior_page_keeps_its_children(salvage: Salvage, level: str) -> None:
+    interior = root_page(salvage.database, "current")
+    if level == "below the root":
+        interior = last_child(salvage.database, interior)
+    swap_pages(salvage.database, interior, free_leaf_with_deleted_rows(salvage.database))
+    salvage.run()
+    # Only the rows of the interior page itself are lost, and a page holds about a dozen.
+    assert 0 < len(salvage.missing) < 15
+    reported = {finding.get("key") for finding in salvage.found("older")}
+    assert {version.key for version in salvage.unexpected()} <= reported
+
+
+def test_interior_page_swapped_with_a_leaf_in_use_loses_nothing(salvage: Salvage) -> None:
+    interior = last_child(salvage.database, root_page(salvage.database, "current"))
+    swap_pages(salvage.database, interior, leaves_of(salvage.database, "inline")[3])
+    salvage.run(status=0)
+    assert salvage.versions == salvage.sample.latest
 
 
 def commit_to_log(salvage: Salvage, *numbers: int) -> Path:

@@ -7,7 +7,9 @@ that were created without ``auto_vacuum`` have no pointer map.
 from __future__ import annotations
 
 import struct
+from collections import defaultdict
 from functools import cached_property
+from typing import NamedTuple
 
 from bleepstore.sqlite.salvaging.page_file import PageFile
 from bleepstore.sqlite.salvaging.tree_pages import tree_page
@@ -15,10 +17,16 @@ from bleepstore.sqlite.salvaging.tree_pages import tree_page
 # Types of entries in the pointer map.
 _ROOT = 1
 _FREE = 2
+_CHILD = 5
 _LAST_TYPE = 5
 
 _LOCK_BYTE = 2**30
 """The page with this byte is never used."""
+
+
+class MapEntry(NamedTuple):
+    kind: int
+    parent: int
 
 
 class FreePages:
@@ -60,7 +68,7 @@ class FreePages:
     def _find_trunks(self) -> None:
         """Find the rest of a broken list. An overflow page can look like a trunk, but only rarely."""
         for number in range(2, self._file.count + 1):
-            if self._map_entry(number) in (None, _FREE) and not self.is_reserved(number):
+            if self._map_type(number) in (None, _FREE) and not self.is_reserved(number):
                 following, leaves = self._trunk(number) or (0, ())
                 if leaves and following <= self._file.count:
                     self._listed.update((number, *leaves))
@@ -70,8 +78,12 @@ class FreePages:
         page = (number - 2) // span * span + 2
         return page + 1 if page == self._lock_page else page
 
-    def _map_entry(self, number: int) -> int | None:
-        """The type of a page in the pointer map; ``None`` if it is unknown."""
+    def _map_type(self, number: int) -> int | None:
+        entry = self._map_entry(number)
+        return None if entry is None else entry.kind
+
+    def _map_entry(self, number: int) -> MapEntry | None:
+        """The entry of a page in the pointer map; ``None`` if it is unknown."""
         if not self._has_map or number <= (place := self._map_page(number)):
             return None
         page = self._file.read(place)
@@ -79,7 +91,7 @@ class FreePages:
         if page is None or max(page[::5][:-1]) > _LAST_TYPE:
             return None
         kind, parent = struct.unpack_from(">BI", page, at)
-        return int(kind) if kind and (parent == 0) == (kind in (_ROOT, _FREE)) else None
+        return MapEntry(kind, parent) if kind and (parent == 0) == (kind in (_ROOT, _FREE)) else None
 
     def is_reserved(self, number: int) -> bool:
         """Whether the page never contains rows."""
@@ -89,13 +101,51 @@ class FreePages:
 
     def is_free(self, number: int) -> bool | None:
         """Whether a page is free; ``None`` if that is unknown, or if the list and the map disagree."""
-        entry = self._map_entry(number)
+        entry = self._map_type(number)
         is_listed = number in self._listed
         if entry is None:
             return is_listed if is_listed or self._is_list_complete else None
         if (entry == _FREE) != is_listed and self._is_list_complete:
             return None
         return entry == _FREE
+
+    @cached_property
+    def overwritten_parents(self) -> set[int]:
+        """Interior pages whose content is lost, so that any rows at their place may be deleted ones.
+
+        The pointer map still lists their children, but no page in use points to these.
+        """
+        numbers = range(1, self._file.count + 1)
+        mapped_children = defaultdict[int, set[int]](set)
+        for number in numbers:
+            entry = self._map_entry(number)
+            if entry is not None and entry.kind == _CHILD:
+                mapped_children[entry.parent].add(number)
+
+        suspects = set[int]()
+        for parent, children in mapped_children.items():
+            # An interior page has at least two children, so a single one means that its entry is damaged.
+            if len(children) > 1 and children.isdisjoint(self._children_of(parent)):
+                suspects.add(parent)
+        if not suspects:
+            return suspects
+
+        # If an interior page has only changed places with another page in use, both contain current rows.
+        referenced = set[int]()
+        for number in numbers:
+            if not self.is_free(number):
+                referenced |= self._children_of(number)
+        return {parent for parent in suspects if mapped_children[parent].isdisjoint(referenced)}
+
+    def _children_of(self, number: int) -> set[int]:
+        page = tree_page(self._file, number)
+        if page is None or page.is_leaf:
+            return set()
+        return {page.last_child, *(cell.child for cell in page.cells if cell is not None)}
+
+    def is_in_use(self, number: int) -> bool:
+        """Whether a page is neither free nor doubtful."""
+        return self.is_free(number) is False and number not in self.overwritten_parents
 
     @cached_property
     def unknown_pages(self) -> set[int]:

@@ -161,7 +161,8 @@ class PageTrees:
         """Append the pieces below a page, and ``None`` where some are missing."""
         is_new = number not in self._used and number not in path and len(path) < MAX_DEPTH
         is_free = is_new and 0 < number <= self.file.count and self._free.is_free(number)
-        page = tree_page(self.file, number) if is_new and not is_free else None
+        is_stale = is_free or number in self._free.overwritten_parents
+        page = tree_page(self.file, number) if is_new and not is_stale else None
         key = None if page is None else self._middle_key(tree.shape, page)
         if page is None or key is None:
             tree.is_reached = False
@@ -221,7 +222,7 @@ class PageTrees:
             children.update(cell.child for cell in page.cells if cell is not None)
             children.add(page.last_child)
         for number in sorted(interior, key=children.__contains__):
-            if number not in self._used and self._free.is_free(number) is False:
+            if number not in self._used and self._free.is_in_use(number):
                 pieces, _ = self._subtree(tree, number, None)
                 # Without a leaf in use it may be a free page after all.
                 (tree.pieces if any(piece.cell is None for piece in pieces) else tree.strays).extend(pieces)
@@ -239,7 +240,7 @@ class PageTrees:
             if not tree.pieces and leaf.page in self._displaced:
                 tree.last = None  # its root has changed places with that of an empty table
                 tree.strays.append(leaf)
-            elif self._free.is_free(leaf.page) is False and (
+            elif self._free.is_in_use(leaf.page) and (
                 not tree.pieces or tree.is_open(bisect(tree.pieces, leaf.place, key=_PLACE))
             ):
                 adopted.append(leaf)
