@@ -520,7 +520,7 @@ paths:
       operationId: AddFork
       summary: Copy a bucket or a snapshot to a new bucket.
       description: >-
-        Open to non-administrators. Requires s3:CreateBucket and permission to list and read all objects, plus
+        Open to non-administrators. Requires s3:CreateBucket, s3:ListBucket and permission to read all objects, plus
         bleepstore:ReadSnapshot to copy a snapshot (see docs/use/snapshots.md). The copy proceeds as in AddSnapshot.
         Poll GetFork until state is ready.
       parameters:

@@ -43,7 +43,7 @@ def salvage_as_printed(output, new):
         pytest.param("url", {}, id="url-unchanged"),
     ],
 )
-def test_damaged_row_fails_the_backup_and_the_printed_salvage_mends_it(store, tmp_path, kind, later):
+def test_damaged_row_fails_the_backup_and_the_printed_salvage_fixes_it(store, tmp_path, kind, later):
     place, saved = (store.url, store.target) if kind == "url" else (tmp_path / "backup",) * 2
     store.run("backup", store.data, place)
     before = files_in(saved)

@@ -31,7 +31,7 @@ def level(data):
     return sql(data, "SELECT feature_level FROM state")[0][0]
 
 
-def test_restore_names_the_last_intact_backup_and_its_command_mends_the_object(aging):
+def test_restore_names_the_last_intact_backup_and_its_command_fixes_the_object(aging):
     aging.back_up()
     aging.later(1)
     damage(aging.data)
@@ -50,7 +50,7 @@ def test_restore_names_the_last_intact_backup_and_its_command_mends_the_object(a
 
 @pytest.mark.parametrize("how", [BYTES, "UPDATE inline SET crc = crc + 1", "DELETE FROM inline"])
 @pytest.mark.parametrize("kind", ["url", "folder"])
-def test_missing_mends_each_kind_of_damage_and_names_the_rest(aging, kind, how):
+def test_missing_fixes_each_kind_of_damage_and_names_the_rest(aging, kind, how):
     backup = aging.url if kind == "url" else aging.folder / "plain"
     aging.run("backup", aging.data, backup)
     aging.put({"photos/newer": b"in no backup"})
@@ -71,7 +71,7 @@ def test_missing_refuses_bytes_with_another_checksum(aging):
     assert level(aging.data) < 20
 
 
-def test_earlier_state_of_a_folder_mends_what_its_restore_names(aging):
+def test_earlier_state_of_a_folder_fixes_what_its_restore_names(aging):
     plain, new = aging.folder / "plain backup", aging.folder / "new"
     aging.run("backup", aging.data, plain)
     state = shutil.move(shutil.copytree(plain, aging.folder / "copy"), plain / "earlier-20260131T030000Z")
@@ -102,7 +102,7 @@ def test_remedy_of_a_restored_server_names_its_backup_after_a_failed_read(aging,
         server.kill()
 
 
-def test_printed_remedy_mends_shared_locked_and_encrypted_objects_while_the_server_runs(tmp_path):
+def test_printed_remedy_fixes_shared_locked_and_encrypted_objects_while_the_server_runs(tmp_path):
     store, root = SavedStore(tmp_path), key_file(tmp_path / "root.key")
     server = encrypting_server(tmp_path, encryption={"root_key_file": str(root)}).start()
     try:

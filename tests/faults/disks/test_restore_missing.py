@@ -50,7 +50,7 @@ def put_parts(store, key):
 
 
 @pytest.mark.ci
-def test_restore_missing_mends_damage_and_lists_the_objects_that_the_backup_lacks(store):
+def test_restore_missing_fixes_damage_and_lists_the_objects_that_the_backup_lacks(store):
     store.put("bad-copy", store.root)
     store.run("backup", store.backup)
     store.put("newer", store.root)
@@ -76,7 +76,7 @@ def test_restore_missing_mends_damage_and_lists_the_objects_that_the_backup_lack
     assert f"photos/newer: blob {store.blob('newer')} is not in the backup" in output
 
 
-def test_restore_missing_mends_all_parts_of_a_recorded_object_and_other_damage_with_verify(store):
+def test_restore_missing_fixes_all_parts_of_a_recorded_object_and_other_damage_with_verify(store):
     others = store.files()
     put_parts(store, "parts")
     store.run("backup", store.backup)

@@ -55,7 +55,7 @@ def subjects(server):
 
 
 @pytest.mark.parametrize("damage", ["start", "end", "missing"])
-def test_read_finds_damage_and_new_upload_mends_it(server, damage):
+def test_read_finds_damage_and_new_upload_fixes_it(server, damage):
     path = put(server, "a/key", ServerSideEncryption="AES256")
     if damage == "missing":
         path.unlink()

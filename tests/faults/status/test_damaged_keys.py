@@ -117,7 +117,7 @@ def files_with(folder, form):
 
 
 @pytest.mark.parametrize("has_root_key", [pytest.param(True, marks=pytest.mark.ci), False])
-def test_damaged_key_is_found_and_the_backup_mends_it(new_store, has_root_key):
+def test_damaged_key_is_found_and_the_backup_fixes_it(new_store, has_root_key):
     store = new_store(has_root_key=has_root_key)
     store.fill()
     store.back_up()

@@ -60,7 +60,7 @@ def statements_about(access: Access, action: str, policies: Iterable[Policy | No
 
 
 def nearest_permissions(probes: Probes) -> tuple[list[str], str]:
-    """Phrases such as "may list `a/`, and asked for `a`": the action elsewhere, and another action here.
+    """Phrases such as "may list `a/`, but requested `a`": the action elsewhere, and another action here.
 
     The second result is a sentence with a small change that makes the request fit, if there is one.
     """
