@@ -55,7 +55,7 @@ def test_health_exits_with_1_without_a_server(port, capsys):
 
 
 def test_health_waits_for_files_and_stops_if_waiting_does_not_help(monkeypatch, capsys):
-    fetching = (False, "this node is still fetching its files")
+    fetching = (False, "this node still fetches its files")
     replies = [fetching, (True, '{"files": "complete"}'), fetching, (True, '{"files": "incomplete"}')]
     monkeypatch.setattr("bleepstore.cli.health.POLL_INTERVAL", 0)
     monkeypatch.setattr("bleepstore.cli.health._ask", lambda *_: replies.pop(0))

@@ -61,12 +61,12 @@ def probe(backend: Backend, monkeypatch: pytest.MonkeyPatch) -> Readiness:
     [
         (
             AccessRefused("http://cloud/bucket: the key is unknown"),
-            "the storage denies this server access",
+            "the storage refuses this server's access",
         ),
         (OutOfSpace("x"), "the storage is full"),
         (StoreMismatch("x"), "the storage does not hold this store"),
         (Unavailable("x"), "the storage does not answer"),
-        (BackendFailed("x"), "the storage is failing"),
+        (BackendFailed("x"), "the storage fails"),
     ],
 )
 async def test_probe_gets_storage_fault_without_details(

@@ -43,10 +43,10 @@ def test_node_with_empty_disk_is_ready_and_passes_the_gate_only_with_its_files(t
         node.lose_disk()
         node.prelude += SLOW_FETCH.format(released=str(released))
         node.start()
-        wait_for(lambda: "still fetching" in probe(node).text, "the first count")
+        wait_for(lambda: "still fetches" in probe(node).text, "the first count")
         assert probe(node).status_code == 503
         assert probe(node, "").json() == {"status": "ready"}
-        assert "still fetching" in run("health", node.url, "--files", status=1)
+        assert "still fetches" in run("health", node.url, "--files", status=1)
         released.touch()
         outcome = json.loads(run("health", node.url, "--files", "--wait", PATIENCE, "--json"))
         assert (outcome["ready"], outcome["files"]) == (True, "complete")

@@ -18,7 +18,7 @@ from bleepstore.monitoring.problem_monitor import ProblemMonitor
 ADMIN_PATH = "/_bleepstore/v1/"
 AWAITED_FILES = {
     "counting": "this node has not counted its files yet",
-    "fetching": "this node is still fetching its files, or waiting for other nodes to fetch theirs",
+    "fetching": "this node still fetches its files, or waits for nodes that do",
 }
 Health = tuple[int, dict[str, str]]
 """A check returns the status and the content of its reply."""

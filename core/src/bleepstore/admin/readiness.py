@@ -40,11 +40,11 @@ USERS_TIMEOUT = 15.0
 because a cluster with an older node cannot create them."""
 SILENT = "the storage does not answer"
 REASONS: Sequence[tuple[type[StorageFault], str]] = (
-    (AccessRefused, "the storage denies this server access"),
+    (AccessRefused, "the storage refuses this server's access"),
     (OutOfSpace, "the storage is full"),
     (StoreMismatch, "the storage does not hold this store"),
     (Unavailable, SILENT),
-    (StorageFault, "the storage is failing"),
+    (StorageFault, "the storage fails"),
 )
 """Replies to probes by kind of fault. Anyone can send a probe, so the details are only in the log."""
 
@@ -103,16 +103,16 @@ class Readiness:
         except MetadataUnavailable as error:
             return str(error)
         if await self._waits_for_users():
-            return "the configured users have not been created yet"
+            return "the users of the configuration are not created yet"
         if self._scans is not None and not await self._scans.has_first_ended(PROBE_TIMEOUT):
-            return "the first scan of the files has not finished"
+            return "the first scan of the files has not ended"
         fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:
             return fault
         if fault is not None:
             monitor.suspect_storage()
         elif self._metadata.replicated and (kinds := monitor.worse_than_others()):
-            return f"this node is failing requests that other nodes serve: {', '.join(kinds)}"
+            return f"this node fails requests that other nodes serve: {', '.join(kinds)}"
         return fault
 
     async def _waits_for_users(self) -> bool:
