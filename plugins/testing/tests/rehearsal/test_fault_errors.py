@@ -173,7 +173,7 @@ def test_request_log_names_the_fault_until_reset(server: Server, s3: Any, bucket
     s3.list_buckets()
     requests = server.requests("ListBuckets")
     assert [(one.status, one.fault) for one in requests] == [(403, denial.id), (None, loss.id), (200, None)]
-    assert requests[0].reason == "injected by a test fault"
+    assert requests[0].reason == "injected by a fault of a test"
     server._admin("POST", "rehearsal", "reset")
     assert server.requests() == []
 

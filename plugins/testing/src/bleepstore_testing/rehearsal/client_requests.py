@@ -7,7 +7,7 @@ from bleepstore_admin.request_log.reply_batches import CONSOLE
 
 OWN_HEADER = "x-bleepstore-rehearsal"
 """With the value ``own``, a request is neither failed nor counted."""
-INJECTED = "injected by a test fault"
+INJECTED = "injected by a fault of a test"
 """The reason of a refusal in the logs."""
 
 
