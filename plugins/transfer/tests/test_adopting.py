@@ -112,9 +112,9 @@ def test_invalid_buckets_and_keys_are_reported_and_skipped(cloud, upstream):
     upstream.put("photos", "fine", b"x")
     ran = cloud.run("import")
     assert ran.code == 1
-    assert "unusable Not A Bucket: skipped, as this is not a valid bucket name" in ran.lines
+    assert "unusable Not A Bucket: skipped because this is not a valid bucket name" in ran.lines
     assert "unusable /: objects outside bucket folders are skipped" in ran.lines
-    assert f"unusable photos/{'k' * 1025}: skipped, as this is not a valid key" in ran.lines
+    assert f"unusable photos/{'k' * 1025}: skipped because this is not a valid key" in ran.lines
     assert "\x1b" not in ran.out
     assert ran.lines[-1] == "3 objects, 1 imported: 4 unusable"
     assert cloud.keys("photos") == ["fine"]

@@ -268,7 +268,7 @@ def test_refused_log_waits_is_reported_and_delays_no_other(server, denied):
     pair.set_policy()
     wait_for(lambda: b"refused-line" in logged(pair))
     assert logged(pair).count(b"PUT.OBJECT refused-line") == 1
-    wait_for(lambda: f"{pair.source} waits" not in str(admin_call(server, "GET", "/tasks")[1]))
+    wait_for(lambda: f"{pair.source} is delayed" not in str(admin_call(server, "GET", "/tasks")[1]))
 
 
 def test_refused_log_survives_a_restart(tmp_path):

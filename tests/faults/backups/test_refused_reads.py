@@ -59,7 +59,7 @@ def reads(aging, monkeypatch):
 def assert_stopped(output, cause="HTTP 403"):
     assert cause in output
     assert "run the same command again" in output
-    assert not any(text in output for text in ("bleepstore serve", "objects of", "is missing", "clean")), (
+    assert not any(text in output for text in ("bleepstore serve", "objects in", "is missing", "clean")), (
         output
     )
 

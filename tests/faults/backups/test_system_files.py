@@ -92,5 +92,4 @@ def test_import_ignores_system_files_that_appeared_in_an_export(store):
     strew(store.data)
     imported = store.run("import", store.data, exported)
     assert "skipped because" not in imported
-    assert "skipped, as" not in imported
     assert store.objects(store.data) == FILES

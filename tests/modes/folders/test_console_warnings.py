@@ -52,7 +52,7 @@ def test_overview_prints_rescan_with_the_data_directory(own_server, tmp_path):
     for number in range(6):
         write(tmp_path / f"share/{number}.txt")
     with signed_in(own_server().start()) as console:
-        wait_for(lambda: "lists all" in console.get("/overview"))
+        wait_for(lambda: "lists them all" in console.get("/overview"))
         assert f"bleepstore rescan {tmp_path}" in console.get("/overview")
 
 

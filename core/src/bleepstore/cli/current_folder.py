@@ -87,5 +87,5 @@ def warnings(settings: Settings) -> Iterator[str]:
             if file.is_file() and b"[bleepstore]" in file.read_bytes():
                 yield (
                     f"{file.parent}: plugins are not loaded from the current folder when serving a folder: "
-                    "install it outside the served folder"
+                    "install the plugin outside the served folder"
                 )

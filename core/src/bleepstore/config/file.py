@@ -180,7 +180,7 @@ def _hint(text: str, line: int) -> str:
         (r"[\s=,\[]\$\{", '; put the variable in quotes: "${NAME}"'),
         (r"^\s*```", "; remove the code fence lines"),
         ("[=:]\\s*\\[?[\u2018\u201c\u201e]", '; replace the curly quotes with "'),
-        (r"rights: +[a-z-]+: ", "; write rights without a space, such as read-write:lake"),
+        (r"rights: +[a-z-]+: ", "; write permissions without a space, such as read-write:lake"),
         (r"^ *\t", "; indent with spaces"),
         (r'"[A-Za-z]:\\', "; put a path with backslashes in single quotes"),
     )

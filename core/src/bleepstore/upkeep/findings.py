@@ -12,7 +12,7 @@ from bleepstore.storage.watched import Skipped
 if TYPE_CHECKING:
     from bleepstore.dialects import Dialect
 
-UNREACHABLE = "skipped, as no request can address this key in the store's dialect: rename the object"
+UNREACHABLE = "skipped because no request can address this key in the store's dialect: rename the object"
 NO_RIGHT = "the server's user cannot read this file"
 NO_BUCKET_NAME = (
     "a bucket name must have 3 to 63 lowercase letters, digits, dots and hyphens, and must not be reserved"
@@ -42,7 +42,7 @@ def is_usable(bucket: str, key: str, report: Findings) -> bool:
     """Return whether a key is valid. Report it if not."""
     if is_key(key):
         return True
-    report.add_finding("unusable", bucket, key, "skipped, as this is not a valid key")
+    report.add_finding("unusable", bucket, key, "skipped because this is not a valid key")
     return False
 
 
@@ -60,7 +60,7 @@ def is_selected(name: str, only: list[str], report: Findings) -> bool:
         return False
     if is_bucket_name(name):
         return True
-    report.add_finding("unusable", name, "", "skipped, as this is not a valid bucket name")
+    report.add_finding("unusable", name, "", "skipped because this is not a valid bucket name")
     return False
 
 

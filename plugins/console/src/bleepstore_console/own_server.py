@@ -92,7 +92,7 @@ class OwnServer(ConsoleServer):
             caveats.append("The server runs with --lenient: on its machine, unknown keys have root access.")
         packages = {type(authorizer).__module__.partition(".")[0] for authorizer in self._authorizers}
         if packages - {"bleepstore"}:
-            caveats.append("A plugin can allow or deny further requests.")
+            caveats.append("A plugin can allow or deny additional requests.")
         return caveats
 
 

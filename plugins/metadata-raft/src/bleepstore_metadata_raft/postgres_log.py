@@ -148,7 +148,7 @@ class PostgresLog(Log):
             except FAULTS as error:
                 if not logged:
                     logger.warning(
-                        "PostgreSQL cannot be used as the cluster's log, retrying: %s",
+                        "PostgreSQL cannot be used as the Raft log, retrying: %s",
                         str(error) or type(error).__name__,
                     )
                 logged = True

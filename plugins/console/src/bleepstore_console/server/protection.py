@@ -21,7 +21,7 @@ class Backup(NamedTuple):
     """A complete backup, according to the server's record."""
 
     time: datetime
-    remarks: str = "place unknown"
+    remarks: str = "location unknown"
     """The facts that must accompany the time, such as ``on another disk, metadata only``."""
     place: str | None = None
     node: str | None = None
@@ -127,7 +127,7 @@ def _backup(backup: Json | None, target_url: str | None) -> Backup | None:
 def _location(backup: Json) -> str:
     place = backup["place"]
     if not place:
-        return "place unknown"
+        return "location unknown"
     if "://" in place and not place.startswith("file://"):
         return "at a storage service, disk unknown"  # the server assumes that it is another disk
     return DISKS[backup["same_disk"]]
@@ -136,7 +136,7 @@ def _location(backup: Json) -> str:
 def _copies(status: Json) -> str:
     copies = status["protection"]["copies"]
     if copies is None:
-        return "1, the files in the folder" if "folder" in status else "the storage service has the objects"
+        return "1, the files in the folder" if "folder" in status else "the storage service holds the objects"
     if copies == 1:
         return "1"
     if any(problem["kind"] in FEWER_COPIES for problem in status["problems"]):

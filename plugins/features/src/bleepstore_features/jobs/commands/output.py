@@ -99,7 +99,9 @@ def print_job(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
             print_result(f"{succeeded:,} of {objects(total)} succeeded, {failed:,} failed")
         print_result(*(f"  {task_name(task)}: {task['code']}: {task['message']}" for task in failures))
         if failed > len(failures):
-            print_result(f"  and {failed - len(failures):,} more{'' if report else ' (--report lists all)'}")
+            print_result(
+                f"  and {failed - len(failures):,} more{'' if report else ' (--report lists them all)'}"
+            )
         if report:
             print_result(f"report: {report}")
     return FOUND if failed or job.status in ("Failed", "Cancelled") else DONE

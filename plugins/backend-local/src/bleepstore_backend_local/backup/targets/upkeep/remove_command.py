@@ -96,8 +96,7 @@ def run(options: Namespace) -> int:
         noun = "backups" if len(removed) > 1 else "backup"
         names = f"{noun} {', '.join(as_ranges(removed))}"
         lines.append(
-            f"{url}: removed {names}. Files that no other backup needs will be deleted after the next new "
-            "backup."
+            f"{url}: removed {names}. Files that no other backup needs will be deleted after a new backup."
         )
     lines += [f"{url}: deleted the stray file {printable(name)}." for name in strays]
 
