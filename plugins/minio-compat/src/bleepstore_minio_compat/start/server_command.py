@@ -136,7 +136,7 @@ class Server(Launcher):
             )
             raise ConfigError(
                 f"no credentials are configured: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD{missing}; see "
-                f"{PAGE}#keys"
+                f"{PAGE}#root-credentials"
             )
         if settings.server.tls.certificate is None and certificates.named_directory(self._options) is None:
             certificates.check_readable_mount()
