@@ -122,4 +122,4 @@ def test_error_names_the_unknown_access_key(run, monkeypatch):
     code, _, error = run("list")
     assert code == 2
     assert error.startswith("bleepstore: InvalidClientTokenId: ")
-    assert "signed with auth.access_key, which is of-another-server here" in error
+    assert "signed with the access key 'of-another-server'" in error

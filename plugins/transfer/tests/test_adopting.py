@@ -114,7 +114,10 @@ def test_invalid_buckets_and_keys_are_reported_and_skipped(cloud, upstream):
     assert ran.code == 1
     assert "unusable Not A Bucket: skipped because this is not a valid bucket name" in ran.lines
     assert "unusable /: objects outside bucket folders are skipped" in ran.lines
-    assert f"unusable photos/{'k' * 1025}: skipped because this is not a valid key" in ran.lines
+    assert (
+        f"unusable photos/{'k' * 1025}: skipped because this is not a valid key "
+        "(it must be UTF-8, 1 to 1,024 bytes long)"
+    ) in ran.lines
     assert "\x1b" not in ran.out
     assert ran.lines[-1] == "3 objects, 1 imported: 4 unusable"
     assert cloud.keys("photos") == ["fine"]

@@ -146,7 +146,10 @@ def test_invalid_file_names_and_bucket_names_are_reported(place, tree):
     (tree / "Not a bucket").mkdir()
     ran = place.run("import", tree)
     assert ran.code == 1
-    assert "unusable Not a bucket: skipped because this is not a valid bucket name" in ran.lines
+    assert (
+        "unusable Not a bucket: skipped because this is not a valid bucket name: "
+        "import it separately with --into BUCKET"
+    ) in ran.lines
     assert ran.lines[-1].endswith("2 unusable")
 
 

@@ -100,7 +100,7 @@ def test_printed_command_gives_the_rights_for_the_similar_folder(run, s3, connec
 
 def test_rights_for_an_existing_folder_get_no_note(run, bucket, name):
     code, _, notes = run("add", name, "--rights", f"read-only:{bucket}/private,read-only:{bucket}/new/")
-    assert (code, notes.count("no object has"), f"prefix {bucket}/new/:" in notes) == (0, 1, True)
+    assert (code, notes.count("no object has"), f"prefix {bucket}/new/ yet" in notes) == (0, 1, True)
     assert "did you mean" not in notes
 
 

@@ -69,7 +69,7 @@ def test_undo_keeps_objects_that_the_release_has_rekeyed_and_says_so(server, cod
         page = console.get("/buckets/vault/undo", params=time).text
         assert "imported them: they stay as they are</dt><dd>1</dd>" in page
     output = undo(server, moment)
-    assert "unchanged, because it is not known whether they existed" in output
+    assert "unchanged (may not have existed" in output
     assert "of these may not have existed" in output
     assert keys_of(server) == ["kept", "moved"]
     assert server.read("vault", "moved") == b"moved"

@@ -166,9 +166,8 @@ class BlockingClient:
             text = f"{error.code}: {error.message}"
             if error.code in WRONG_KEYS:
                 text += (
-                    f" The request was signed with auth.access_key, which is {self.client.access_key} here: "
-                    "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to that server's "
-                    "credentials"
+                    f" The request was signed with the access key {self.client.access_key!r}: "
+                    "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to your credentials"
                 )
             return Refusal(error, text)
         if error.content or not error.message or error.code in ("NotBleepStore", "NotXml"):

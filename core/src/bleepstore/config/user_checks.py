@@ -92,7 +92,10 @@ def grants_of(holder: IamUserSettings | GroupSettings, policies: Collection[str]
                 text = f"expected a bucket or a folder after {name}:, such as lake or lake/raw/"
                 raise _Invalid(at, text) from None
         else:
-            text = f"expected one of {', '.join(RIGHTS)}, one with :BUCKET, or a name in `policies`"
+            text = (
+                f"expected one of {', '.join(RIGHTS)} (optionally followed by :BUCKET), "
+                "or the name of a policy in `policies`"
+            )
             raise _Invalid(at, text + nearest(name, [*RIGHTS, *policies]))
     return grants
 

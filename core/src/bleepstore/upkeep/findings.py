@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from bleepstore.dialects import Dialect
 
 UNREACHABLE = "skipped because no request can address this key in the store's dialect: rename the object"
+INVALID_KEY = "this is not a valid key (it must be UTF-8, 1 to 1,024 bytes long)"
+INTO_HINT = ": import it separately with --into BUCKET"
 NO_RIGHT = "the server's user cannot read this file"
 NO_BUCKET_NAME = (
     "a bucket name must have 3 to 63 lowercase letters, digits, dots and hyphens, and must not be reserved"
@@ -42,7 +44,7 @@ def is_usable(bucket: str, key: str, report: Findings) -> bool:
     """Return whether a key is valid. Report it if not."""
     if is_key(key):
         return True
-    report.add_finding("unusable", bucket, key, "skipped because this is not a valid key")
+    report.add_finding("unusable", bucket, key, f"skipped because {INVALID_KEY}")
     return False
 
 
@@ -54,13 +56,13 @@ def is_reachable(dialect: Dialect | None, bucket: str, key: str, report: Finding
     return False
 
 
-def is_selected(name: str, only: list[str], report: Findings) -> bool:
+def is_selected(name: str, only: list[str], report: Findings, hint: str = "") -> bool:
     """Return whether a bucket is selected by ``only`` and has a valid name. Report an invalid name."""
     if only and name not in only:
         return False
     if is_bucket_name(name):
         return True
-    report.add_finding("unusable", name, "", "skipped because this is not a valid bucket name")
+    report.add_finding("unusable", name, "", f"skipped because this is not a valid bucket name{hint}")
     return False
 
 

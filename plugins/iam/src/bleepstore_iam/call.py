@@ -92,7 +92,10 @@ class Call:
         """A required parameter. Raises IamError ValidationError."""
         value = self.parameters.get(name, "")
         if not pattern.fullmatch(value):
-            raise IamError("ValidationError", f"The specified value for {name} is invalid or missing.")
+            message = f"The specified value for {name} is invalid or missing."
+            if pattern is NAME:
+                message += " Use only the characters A-Z, a-z, 0-9 and _+=,.@- (at most 128)."
+            raise IamError("ValidationError", message)
         return value
 
     @property

@@ -15,7 +15,7 @@ from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.tags import object_tags
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.findings import is_selected, is_usable
+from bleepstore.upkeep.findings import INTO_HINT, is_selected, is_usable
 from bleepstore.xml.shapes import Tag
 
 from bleepstore_transfer.import_sources import PIECE, Item, Opened, Source, attributes_of
@@ -58,7 +58,7 @@ class EndpointSource(Source):
 
     async def items(self, only: Collection[str], prefix: str) -> AsyncIterator[Item]:
         for there, bucket in await self._buckets():
-            if is_selected(bucket, list(only), self._report):
+            if is_selected(bucket, list(only), self._report, INTO_HINT):
                 try:
                     async for item in self._objects(there, bucket, prefix):
                         yield item

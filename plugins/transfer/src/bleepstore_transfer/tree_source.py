@@ -23,7 +23,7 @@ from bleepstore.sqlite.system_files import is_desktop_file, is_system_entry, is_
 from bleepstore.storage.file_names import OURS, escape_reason, escapes, key_of
 from bleepstore.storage.guessed_types import guess_content_type
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.findings import is_selected, is_usable
+from bleepstore.upkeep.findings import INTO_HINT, is_selected, is_usable
 
 from bleepstore_transfer import tree_index
 from bleepstore_transfer.batched_calls import BatchedCalls
@@ -154,7 +154,7 @@ class TreeSource(Source):
                     self._report.add_finding(
                         "unusable", entry.name, "", "skipped because this is a BleepStore data directory"
                     )
-                elif is_selected(entry.name, list(only), self._report):
+                elif is_selected(entry.name, list(only), self._report, INTO_HINT):
                     yield from self._folder(entry.name, Path(entry.path), prefix)
             elif not only:
                 self._report.add_finding(

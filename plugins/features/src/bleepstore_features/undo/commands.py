@@ -25,7 +25,7 @@ from bleepstore.user_input.time_arguments import PAST_TIMES, read_time
 
 TIMEOUT = 24 * 3600.0
 """Seconds that the command waits for the server."""
-UNDATED = "an earlier release rekeyed or imported them"
+UNDATED = "rekeyed or imported by an earlier release"
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -126,13 +126,15 @@ def _show(reply: Json, *, done: bool) -> Iterator[Shown]:
     """A line for each count that is not zero."""
     size = format_bytes(reply["bytes"])
     lines = {
-        "restored": f"restored ({size}, which need no disk space)" if done else f"to restore ({size})",
+        "restored": f"restored ({size}, using no extra disk space)" if done else f"to restore ({size})",
         "restored_undated": f"of these may not have existed: {UNDATED}",
-        "deleted": "deleted, because they did not exist" if done else "to delete, because they did not exist",
-        "lost": "unchanged, because their version from that time was not kept",
-        "undated": f"unchanged, because it is not known whether they existed: {UNDATED}",
-        "denied": "unchanged, because you may not change them",
-        "newer": "unchanged, because they were written after the undo began",
+        "deleted": "deleted (did not exist at that time)"
+        if done
+        else "to delete (did not exist at that time)",
+        "lost": "unchanged (the version from that time was not kept)",
+        "undated": f"unchanged (may not have existed: {UNDATED})",
+        "denied": "unchanged (permission denied)",
+        "newer": "unchanged (written after the undo began)",
         "missing_objects": "more than the quota allows",
     }
     rows = [(f"{reply[name]:,}", text) for name, text in lines.items() if reply.get(name, 0) > 0]

@@ -57,7 +57,10 @@ def _note_folder(server: BlockingClient, place: str) -> str | None:
     missing = server.run(missing_folder(server.client, bucket, prefix))
     if missing is None:
         return None
-    print_error(f"no object has the prefix {bucket}/{prefix}: the permissions apply only to this exact name")
+    print_error(
+        f"no object has the prefix {bucket}/{prefix} yet; if the folder should exist, "
+        "check its spelling and case"
+    )
     if not (missing.similar or prefix.isascii()):
         print_error("an empty folder may have this name in another Unicode form: listings do not show it")
     for similar in missing.similar:

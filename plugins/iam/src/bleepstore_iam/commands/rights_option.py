@@ -66,8 +66,8 @@ def _parsed(rights: str) -> tuple[str, str]:
 
 def _unknown(rights: str, cause: str = "") -> CommandFailed:
     return CommandFailed(
-        f"--rights {rights}: expected one of {', '.join(RIGHTS)}, one with :BUCKET or :BUCKET/FOLDER/, or a "
-        f"managed policy{cause}"
+        f"--rights {rights}: expected one of {', '.join(RIGHTS)} (optionally followed by :BUCKET or "
+        f":BUCKET/FOLDER/), or the name of a managed policy{cause}"
     )
 
 

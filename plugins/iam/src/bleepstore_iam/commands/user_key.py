@@ -64,8 +64,8 @@ def _create(server: BlockingClient, options: Namespace) -> None:
     for rights in options.rights:
         if rights.partition(":")[0] not in RIGHTS:
             raise CommandFailed(
-                f"--rights {rights}: expected one of {', '.join(RIGHTS)}, or one with :BUCKET or "
-                ":BUCKET/FOLDER/; to give a key other permissions, use --policy FILE"
+                f"--rights {rights}: expected one of {', '.join(RIGHTS)} (optionally followed by :BUCKET or "
+                ":BUCKET/FOLDER/); to give a key other permissions, use --policy FILE"
             )
     policy = limiting_policy(options.rights, options.policy)
     requested = requested_key(options) | ({} if policy is None else {"PolicyDocument": policy})

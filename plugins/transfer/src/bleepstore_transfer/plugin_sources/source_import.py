@@ -12,7 +12,7 @@ from bleepstore.exchange import Services
 from bleepstore.imports import ImportSource, SourceBucket, Unreadable
 from bleepstore.metadata import BucketRecord, Refused
 from bleepstore.terminal import CommandFailed
-from bleepstore.upkeep.findings import is_selected
+from bleepstore.upkeep.findings import INTO_HINT, is_selected
 from bleepstore.upkeep.missing_buckets import find_bucket
 
 from bleepstore_transfer.command_runner import counting
@@ -102,7 +102,7 @@ async def _buckets(options: Namespace, source: ImportSource, report: Report) -> 
         raise CommandFailed(f"{options.source} has no bucket {min(missing)}")
     if options.into is not None:  # its own name may be invalid here
         return [bucket for bucket in buckets if bucket.name in options.bucket]
-    return [bucket for bucket in buckets if is_selected(bucket.name, options.bucket, report)]
+    return [bucket for bucket in buckets if is_selected(bucket.name, options.bucket, report, INTO_HINT)]
 
 
 async def _import_bucket(

@@ -14,7 +14,7 @@ from bleepstore.objects.server_body import MD5
 from bleepstore.s3.replica_protocol import MULTIPART_ETAG
 from bleepstore.s3.requested_version import is_version_id
 from bleepstore.s3.tags import object_tags
-from bleepstore.upkeep.findings import is_key
+from bleepstore.upkeep.findings import INVALID_KEY, is_key
 from bleepstore.xml.shapes import Tag
 
 from bleepstore_transfer.import_sources import Item, ItemReader, Opened, attributes_of
@@ -73,7 +73,7 @@ def key_problem(key: SourceKey) -> tuple[str, str] | None:
     if key.problem:
         return "unreadable", key.problem
     if not is_key(key.key):
-        return "unusable", "skipped because this is not a valid key"
+        return "unusable", f"skipped because {INVALID_KEY}"
     ids = [version.version for version in key.versions]
     if len(set(ids)) != len(ids) or not all(is_version_id(one) for one in ids if one is not None):
         return "unusable", "skipped because its version ids are invalid or not unique"

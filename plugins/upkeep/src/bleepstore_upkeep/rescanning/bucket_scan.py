@@ -19,7 +19,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.storage import NotMounted, StorageFault, Unavailable
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
-from bleepstore.upkeep.findings import NO_RIGHT, UNREACHABLE, is_key
+from bleepstore.upkeep.findings import INVALID_KEY, NO_RIGHT, UNREACHABLE, is_key
 from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_upkeep.rescanning.moved_files import MissingRows
@@ -182,7 +182,7 @@ class BucketScan:
         path = f"{self._bucket.name}/{seen.key}"
         dialect = self._services.dialect
         if not is_key(seen.key):
-            self._round.skip(Skipped("unusable", path, "this is not a valid key"))
+            self._round.skip(Skipped("unusable", path, INVALID_KEY))
         elif dialect is not None and dialect.stored_key(seen.key) != seen.key:
             self._round.skip(Skipped("unusable", path, UNREACHABLE))
         elif (
