@@ -212,6 +212,13 @@ def test_config_init_does_not_overwrite_a_file(run):
     )
 
 
+@pytest.mark.parametrize("name", ["x.toml", "x.TOML"])
+def test_config_init_refuses_a_name_that_is_read_as_toml(run, name):
+    message = f"bleepstore: {name}: the sample is YAML, not TOML: choose a name that ends in .yaml\n"
+    assert run("config", "init", name) == (2, "", message)
+    assert not Path(name).exists()
+
+
 def test_config_schema_prints_defaults(run):
     code, out, _ = run("config", "schema")
     assert code == 0

@@ -59,7 +59,8 @@ def test_error_for_unknown_key_suggests_the_nearest_valid_key(load_text, text, m
         ("[server\n", "c.toml:1: Expected ']' at the end of a table declaration"),
         ("[server]\nport = [", "c.toml:2: Invalid value"),
         ("[server]\nport = 1\nport = 2\n", "c.toml:3: Cannot overwrite a value"),
-        ("[server]\nhost = 2020-01-01\n", "c.toml:2: server.host: expected a string (put numbers in quotes)"),
+        ("[server]\nhost = 2020-01-01\n", "c.toml:2: server.host: expected a string (put dates and times in"),
+        ("[server]\nhost = 03:00:00\n", "c.toml:2: server.host: expected a string (put dates and times in"),
     ],
 )
 def test_errors_in_toml_name_their_line_as_in_yaml(load_text, text, message):

@@ -6,6 +6,7 @@ import pytest
 from bleepstore.backups.recorded_runs import record_failure, recorded_runs, recording
 from bleepstore.monitoring.backup_history import now, with_backup_problems
 from bleepstore.monitoring.backup_runs import KILLED
+from bleepstore.monitoring.backup_targets import cause_of
 from bleepstore.monitoring.printed_commands import PrintedCommands
 from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
@@ -141,3 +142,8 @@ def test_run_of_a_server_that_is_interrupted_is_no_failure(tmp_path):
     with pytest.raises(KeyboardInterrupt), recording(tmp_path, running(1)):
         raise KeyboardInterrupt
     assert not problems(node(run(2), *recorded_runs(tmp_path)))
+
+
+def test_cause_of_a_failure_keeps_a_subject():
+    assert cause_of(failed(1)) == "the target is down"
+    assert cause_of(failed(1, failure=f"{URL}: access denied.")) == "access denied"

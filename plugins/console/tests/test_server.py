@@ -38,7 +38,7 @@ def test_administrator_sees_version_disk_and_tasks(console):
 @pytest.mark.full
 def test_time_of_the_last_backup_is_shown(console, server, tmp_path):
     backup = [*command(), "backup", str(server.directory / "data"), str(tmp_path / "copy")]
-    assert facts(console.get("/server").text)["Last backup"] == "none is known"
+    assert facts(console.get("/server").text)["Last backup"] == "none recorded"
     subprocess.run(backup, env=environment(), capture_output=True, check=True)
     assert facts(console.get("/server").text)["Last backup"].startswith("just now, on the same disk")
 

@@ -148,8 +148,12 @@ def encrypted(tmp_path):
 
 def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_before(encrypted):
     store = encrypted
-    assert "Warning: the backup lacks the root key" in store.back_up()
-    assert "The backup includes the root key" in store.run("backup", store.data, environ=store.root_key)
+    output = store.back_up()
+    assert "Warning: the backup lacks the root key" in output
+    assert ROOT_KEY in output.partition("Required, but not in the backup")[2]
+    output = store.run("backup", store.data, environ=store.root_key)
+    assert "The backup includes the root key" in output
+    assert ROOT_KEY not in output
     store.environ = store.root_key
     store.put({"secret/plain": b"plain"})
     store.environ = {}

@@ -31,5 +31,5 @@ def test_first_backup_is_made_at_once_and_a_restart_waits_for_the_local_time(sto
         assert not [problem for problem in problems(server) if problem["kind"].startswith("backup")]
         validate_status(server)
         output = " ".join(status_command(server).stdout.split())
-        assert f" at {at} (server time)" in output
+        assert f"every day at {at} (server time)" in output
         assert "next run" in output

@@ -108,7 +108,7 @@ def script(page: Path, folder: Path, replacements: Mapping[str, str]) -> str:
             if old != ANY_ADDRESS or block.language != "console":  # those are refused before they listen
                 code = code.replace(old, new)
         lines.append(f"echo '--- {page.name}:{block.line}' >&2")
-        name = block.file or f"block-{block.line}.{'py' if block.language == 'python' else 'yaml'}"
+        name = block.file or f"block-{block.line}.{'py' if block.language == 'python' else block.language}"
         if block.language == "sh":
             lines.append(code)
             continue

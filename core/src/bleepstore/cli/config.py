@@ -19,7 +19,7 @@ def configure(parser: ArgumentParser) -> None:
         ("check", "report errors in the configuration", _check),
         ("show", "print the current settings, with secrets as ***", _show),
         ("schema", "print the JSON Schema of the configuration file", _schema),
-        ("init", "write a commented sample file", _init),
+        ("init", "write a commented sample file in YAML", _init),
     ):
         parser = actions.add_parser(name, help=text)
         parser.set_defaults(action=action)
@@ -115,6 +115,8 @@ def _init(options: Namespace) -> None:
     def open_private(path: str, flags: int) -> int:
         return file_calls.open(path, flags, 0o600)  # the user will add secrets
 
+    if options.file.suffix.lower() == ".toml":
+        raise CommandFailed(f"{options.file}: the sample is YAML, not TOML: choose a name that ends in .yaml")
     text = sample(_choices().sections)
     try:
         with open(options.file, "x", encoding="utf-8", opener=open_private) as file:

@@ -9,6 +9,7 @@ import typing
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, is_dataclass, replace
+from datetime import date, time
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -277,6 +278,8 @@ def _plain(value: Any, kind: Any, place: Place) -> Any:
             return value.text
         if isinstance(value, str):
             return _trimmed(value, place) if place.at[-1] == "access_key" else value
+        if isinstance(value, date | time):
+            raise place.error("expected a string (put dates and times in quotes)")
         raise place.wrong("a string (put numbers in quotes)", value)
     raise TypeError(f"{dotted(place.at)}: a setting cannot be a {kind}")
 

@@ -218,7 +218,11 @@ def take_over_remedy(run: BackupRun) -> str:
 
 
 def cause_of(run: BackupRun) -> str:
-    return run.failure.removeprefix(f"{run.place}: ").rstrip(".")
+    """The failure without its URL. If the URL was the subject, "the target" replaces it."""
+    cause = run.failure.removeprefix(f"{run.place}: ").rstrip(".")
+    return (
+        f"the target {cause}" if cause.startswith(("is ", "has ", "had ", "holds ", "contains ")) else cause
+    )
 
 
 def _schedule_for(place: str, node: NodeStatus) -> BackupSchedule | None:

@@ -84,7 +84,7 @@ class DefaultKeyGuard(Authenticator):
         if not (self._is_configured or is_from_this_machine(x)):
             raise S3Error(
                 "AccessDenied",
-                "Unless they are set in the configuration, the default credentials work only for clients on "
+                "The default credentials are public, so this server accepts them only from clients on "
                 f"this machine, and not through a proxy: {_OWN_PAIR}.",
             )
         if x.host not in self._accepted_hosts:

@@ -53,7 +53,7 @@ def _checksums(node: Json, problems: list[Json]) -> str:
 def ago(text: str | None) -> str:
     """A time of the admin API with its age."""
     if text is None:
-        return "none is known"
+        return "none recorded"
     seconds = max(int(time.time() - datetime.fromisoformat(text).timestamp()), 0)
     return f"{format_time(text)} ({format_duration(seconds)} ago)"
 
@@ -64,12 +64,13 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
     pause = format_duration(target["pause_seconds"])
     longer = "" if every == pause else f", not {every}: copying the database is slow"
     at = f" at {target['at']} (server time)" if target.get("at") else ""
-    yield "backup target", f"{target['url']}, every {pause}{at}{longer}"
+    interval = "day" if pause == "1 d" else pause
+    yield "backup target", f"{target['url']}, every {interval}{at}{longer}"
     if (newest := target["newest"]) is None:
         yield "  newest backup", "none yet"
     else:
         is_confirmed = newest["current_at"] > newest["time"]
-        notes = [f"no change until {format_time(newest['current_at'])}"] * is_confirmed
+        notes = [f"store unchanged as of {format_time(newest['current_at'])}"] * is_confirmed
         notes += ["metadata only"] * newest["metadata_only"]
         yield "  newest backup", ", ".join((ago(newest["time"]), f"number {newest['number']}", *notes))
     if running := target["running"]:

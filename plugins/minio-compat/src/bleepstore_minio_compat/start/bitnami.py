@@ -15,7 +15,6 @@ from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import BucketSettings
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_minio_compat.start.command_line import PAGE
 from bleepstore_minio_compat.start.variables import Defaults
 
 BUCKETS = "MINIO_DEFAULT_BUCKETS"
@@ -48,7 +47,7 @@ class Bitnami:
         if self._environ.get(DISTRIBUTED, "").lower() in ("yes", "true", "1"):
             raise CommandFailed(
                 f"{DISTRIBUTED}: remote drives are not supported: run one server, or configure a cluster; "
-                f"see {PAGE}#several-drives-or-hosts"
+                f"see docs/from-minio/compose.md#several-drives-or-hosts"
             )
         if self._environ.get(API_PORT):
             self.defaults["server.port"] = self._port(API_PORT), API_PORT
@@ -82,5 +81,7 @@ class Bitnami:
             policy = AnonymousPolicy(name, {})
             policy.set("", permission)
             return BucketSettings(name=name, initial_policy=json.dumps(policy.document()))
-        self.warnings.append(f"{BUCKETS}: {name} gets no policy: {reason}; see {PAGE}#bitnamis-image")
+        self.warnings.append(
+            f"{BUCKETS}: {name} gets no policy: {reason}; see docs/from-minio/compose.md#bitnamis-image"
+        )
         return BucketSettings(name=name)

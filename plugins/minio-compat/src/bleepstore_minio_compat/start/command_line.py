@@ -85,14 +85,14 @@ def only_drive(drives: Sequence[str], source: str) -> str:
         raise CommandFailed(
             system.not_on_windows("clusters")
             or f"{source}: remote drives are not supported: specify one local directory, or configure a "
-            f"cluster; see {PAGE}#several-drives-or-hosts"
+            f"cluster; see docs/from-minio/compose.md#several-drives-or-hosts"
         )
     if len(drives) > 1 or any(re.search(r"\{\w+\.\.\.?\w+\}", drive) for drive in drives):
         raise CommandFailed(
             system.not_on_windows("stores with several disks")
             or f"{source}: multiple drives are not supported: specify one directory, and add the others with "
             "`bleepstore disks add DIR DISK`, which adds space but no redundancy; see "
-            f"{PAGE}#several-drives-or-hosts"
+            f"docs/from-minio/compose.md#several-drives-or-hosts"
         )
     if not drives or not drives[0]:
         raise CommandFailed("specify the data directory: bleepstore server DIR")

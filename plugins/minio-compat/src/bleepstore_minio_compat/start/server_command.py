@@ -136,7 +136,7 @@ class Server(Launcher):
             )
             raise ConfigError(
                 f"no credentials are configured: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD{missing}; see "
-                f"{PAGE}#root-credentials"
+                f"docs/from-minio/compose.md#root-credentials"
             )
         if settings.server.tls.certificate is None and certificates.named_directory(self._options) is None:
             certificates.check_readable_mount()
@@ -219,7 +219,10 @@ def _with_other_image(message: str) -> str:
     """Adds a further remedy if the message says that the default image cannot write its volume."""
     if f"Permission denied for the user {_DEFAULT_USER}:" not in message:
         return message
-    return f"{message}; or use the image bleepstore:minio, which runs as root: see {PAGE}#change-the-image"
+    return (
+        f"{message}; or use the image bleepstore:minio, which runs as root: see "
+        "docs/from-minio/compose.md#change-the-image"
+    )
 
 
 def _take_over(database: Path) -> None:

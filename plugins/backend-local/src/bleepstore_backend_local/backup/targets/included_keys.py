@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.backups.needed_files import KEY_FILE, has_keys_of_users
+from bleepstore.config.data_directory import VARIABLES
 from bleepstore.objects.encryption.keyring import context_of, root_key_of
 from bleepstore.objects.encryption.root_keys import LOCAL, LocalProvider, decode_key_file, parse_key
 from bleepstore.settings import EncryptionSettings
@@ -61,6 +62,10 @@ async def included_keys(source: Source, database: Path, earlier: Mapping[str, st
         lacking += [ROOT_KEY_FILE] if await _lacks_root_key(rows, secrets) else []
     lines = [*_lines(rows, secrets, lacking, includes=includes)]
     others = {name: path for name, path in needed.items() if name not in secrets}
+    if ROOT_KEY in secrets and ROOT_KEY_FILE not in lacking:
+        saved = source.settings.sources.get(ROOT_KEY)
+        if unsaved := ", ".join(name for name in others.pop(VARIABLES, "").split(", ") if name != saved):
+            others[VARIABLES] = unsaved
     return IncludedKeys(secrets, others, lacking, [row.key.id for row in rows if row.is_fault], lines)
 
 
