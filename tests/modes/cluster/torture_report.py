@@ -1,4 +1,4 @@
-"""The result of a run of ``torture.py``. It prints as the tables of ``docs/benchmarks/faults.md``."""
+"""The result of a run of ``torture.py``. It prints the figures for ``docs/benchmarks/faults.md``."""
 
 from __future__ import annotations
 
