@@ -91,7 +91,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using config show; and test $_shtab
 complete -c bleepstore -n '_shtab_bleepstore_using config; and test $_shtab_bleepstore_npos -eq 0' -a schema -d 'print the JSON Schema of the configuration file'
 complete -c bleepstore -n '_shtab_bleepstore_using config schema' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using config schema' -l json -d 'print JSON'
-complete -c bleepstore -n '_shtab_bleepstore_using config; and test $_shtab_bleepstore_npos -eq 0' -a init -d 'write a commented sample file'
+complete -c bleepstore -n '_shtab_bleepstore_using config; and test $_shtab_bleepstore_npos -eq 0' -a init -d 'write a commented sample file in YAML'
 complete -c bleepstore -n '_shtab_bleepstore_using config init' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using config init' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a health -d 'Check whether a server is ready (exit code 0) or not (1).'

@@ -143,7 +143,7 @@ _shtab_bleepstore_cluster_commands() {
 _shtab_bleepstore_config_commands() {
   local _commands=(
     check:'report errors in the configuration'
-    init:'write a commented sample file'
+    init:'write a commented sample file in YAML'
     schema:'print the JSON Schema of the configuration file'
     show:'print the current settings, with secrets as ***'
   )
