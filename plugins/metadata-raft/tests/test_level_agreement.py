@@ -42,7 +42,7 @@ async def test_new_command_is_refused_until_every_node_supports_it(
     await two.close()
     two = await nodes("two", feature_level=LEVEL + 1)
     assert await new_command(two) == await new_command(one) == "account"
-    with pytest.raises(MetadataFailed, match=f"feature level {LEVEL + 1}, and this release has {LEVEL}"):
+    with pytest.raises(MetadataFailed, match=f"level {LEVEL + 1}, but this release supports only {LEVEL}"):
         await nodes("old")
 
 

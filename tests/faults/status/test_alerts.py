@@ -81,7 +81,7 @@ def test_failing_receiver_is_a_problem_and_later_gets_what_it_has_missed(server,
     Problems(server.data).record(LOSS)
     wait_for(lambda: server.log_lines("problem alerts-failing began"))
     shown = command(server, "status", status=1) + command(server, "alerts", "test", status=1)
-    assert "`alerts.url` fails: HTTP 404 Not Found" in shown
+    assert "`alerts.url` is failing: HTTP 404 Not Found" in shown
     assert "alerts.heartbeat_url: did not accept the test: HTTP 404" in shown
     shown += command(server, "admin", "configuration")
     Problems(server.data).resolve("loss")
