@@ -51,7 +51,7 @@ def test_targets_are_read_from_a_variable_or_its_file(tmp_path):
         (f"targets: {{far: {{endpoint: 'far:9000', {KEYS}}}}}", "is not a URL"),
         (f"targets: {{far: {{endpoint: 'http://far:port', {KEYS}}}}}", "is not a URL"),
         (f"targets: {{far: {{endpoint: 'http://key:hidden-secret@far', {KEYS}}}}}", "not into the URL"),
-        (f"targets: {{far: {{bucket: a/b, {KEYS}}}}}", "not the name of a bucket"),
+        (f"targets: {{far: {{bucket: a/b, {KEYS}}}}}", "not a valid bucket name"),
         (f"targets: {{far: {{credential_chain: true, {KEYS}}}}}", "credential_chain: remove access_key"),
         (
             f"targets: {{far: {{proxy: 'socks5://u:hidden-secret@p', {KEYS}}}}}",

@@ -54,7 +54,7 @@ class ReplicationTarget:
         if not is_valid or not self.url.isprintable() or "?" in self.url:
             raise ValueError(f"endpoint: {self.url!r} is not a URL, such as https://s3.example.com")
         if "/" in self.bucket:
-            raise ValueError(f"bucket: {self.bucket!r} is not the name of a bucket")
+            raise ValueError(f"bucket: {self.bucket!r} is not a valid bucket name")
         proxy_for(self.proxy, self.url)
         self._check_keys()
 
