@@ -97,6 +97,10 @@ def overrun_log(node: Node, keys: Sequence[str], heartbeats: int = 4) -> None:
     """Wait for writes of twice the size of the log, and for the heartbeats that would let it be truncated."""
     count = len(keys) + 2 * LOG_BYTES // len(BODY)
     wait_for(lambda: len(keys) > count, "further writes")
+    wait_for_heartbeats(node, heartbeats)
+
+
+def wait_for_heartbeats(node: Node, heartbeats: int) -> None:
     seen = set()
     wait_for(lambda: seen.add(last_heartbeat(node)) or len(seen) > heartbeats, "further heartbeats")
 
@@ -111,11 +115,27 @@ class Gate:
             file.touch()
 
     def __enter__(self) -> None:
+        self.wait()
+
+    def wait(self) -> None:
         wait_for(lambda: any(file.with_suffix(".reached").exists() for file in self._files), "the step")
 
     def __exit__(self, *_: object) -> None:
         for file in self._files:
             file.unlink()
+
+
+def launch_until(gate: Gate, node: Node, serving: Node) -> None:
+    """Start a node, and wait until it has reached the gate and announced its hold.
+
+    The announcement takes up to half a second, in which the load could overrun the tiny log of these tests.
+    """
+    no_sync = serving.directory / slow_join.NO_SYNC
+    no_sync.touch()
+    node.launch()
+    gate.wait()
+    wait_for_heartbeats(serving, 2)
+    no_sync.unlink()
 
 
 def check_joined(node: Node, keys: Sequence[str], *, copies: int) -> None:
@@ -133,7 +153,7 @@ def test_node_joins_while_more_than_log_bytes_are_written(tmp_path: Path) -> Non
         creating = Gate("create", first, second, third)
         checking = Gate("check", new)
         applying = Gate("apply", new)
-        new.launch()
+        launch_until(creating, new, second)
         with creating:
             overrun_log(second, keys)
         with checking:
@@ -149,7 +169,7 @@ def test_hold_is_given_up_and_reported_if_a_keeper_is_nearly_full(tmp_path: Path
     with cluster(tmp_path, 3) as (first, _, third, new), load(first) as keys:
         wait_for_truncation(first)
         checking = Gate("check", new)
-        new.launch()
+        launch_until(checking, new, first)
         with checking:
             (third.directory / slow_join.NEARLY_FULL).touch()
             wait_for_truncation(first)
@@ -185,7 +205,7 @@ def test_member_returns_under_load_with_old_damaged_or_lost_database(
                 member.lose_disk()
             wait_for_truncation(first)
             checking = Gate("check", member)
-            member.launch()
+            launch_until(checking, member, first)
             with checking:
                 overrun_log(first, keys)
             check_joined(member, keys, copies=1)
@@ -197,7 +217,7 @@ def test_release_0_6_does_not_truncate_entries_that_a_joining_node_needs(tmp_pat
     with cluster(tmp_path, 2, release) as (_, second, new), load(second) as keys:
         wait_for_truncation(second)
         checking = Gate("check", new)
-        new.launch()
+        launch_until(checking, new, second)
         with checking:
             overrun_log(second, keys, heartbeats=25)  # that node syncs and truncates every 10 seconds
         check_joined(new, keys, copies=1)

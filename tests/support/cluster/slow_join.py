@@ -7,10 +7,12 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from bleepstore_metadata_raft import engine, follower, log_holds, metadata_copy
+from bleepstore_metadata_raft import engine, follower, log_holds, log_retention, metadata_copy
 
 NEARLY_FULL = "nearly-full"
 """While this file exists, one percent of the node's disk is free."""
+NO_SYNC = "no-sync"
+"""While this file exists, the node's durable index stands still, so no newer entry is truncated."""
 
 
 def prelude(directory: Path) -> str:
@@ -33,6 +35,13 @@ def install(directory: str) -> None:
         return real_usage(path)._replace(total=100 << 30, free=percent << 30)
 
     shutil.disk_usage = disk_usage
+    real_sync = log_retention.Retention.sync
+
+    async def sync(retention: log_retention.Retention) -> None:
+        if not (folder / NO_SYNC).exists():
+            await real_sync(retention)
+
+    log_retention.Retention.sync = sync
 
 
 def _add_gate(owner: Any, name: str, gate: Path) -> None:
