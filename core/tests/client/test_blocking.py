@@ -52,7 +52,7 @@ def test_iam_call_names_a_server_that_is_not_bleepstore(status: int) -> None:
 
 def test_refusal_of_the_keys_names_the_access_key() -> None:
     error = b'{"code": "SignatureDoesNotMatch", "message": "No."}'
-    with answering(403, error) as client, pytest.raises(Refusal, match=r"Match: No\. .* which is key here"):
+    with answering(403, error) as client, pytest.raises(Refusal, match=r"Match: No\. .* access key 'key'"):
         client.call("GET", "status")
 
 

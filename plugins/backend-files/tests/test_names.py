@@ -137,4 +137,4 @@ async def test_file_of_an_interrupted_rename_is_reported_as_a_file_of_the_user(s
     share.write(".bleepstore-renamed-0123456789abcdef")
     (skipped,) = await share.scan()
     assert "a user's file" in skipped.cause
-    assert skipped.cause.endswith("rename it")
+    assert skipped.cause.endswith("rename it instead of deleting it")

@@ -79,7 +79,7 @@ async def test_no_byte_of_a_changed_block_is_passed_on():
 
 
 async def test_file_with_the_name_of_another_is_refused():
-    with pytest.raises(Damaged, match="points/0000000002 was changed"):
+    with pytest.raises(Damaged, match="points/0000000002 was modified"):
         await decrypt(await encrypt(b"abc"), name="points/0000000002")
 
 

@@ -173,8 +173,8 @@ def add_user(iam, name, *statements):
     return arn
 
 
-def people(page, sentence="Access is lost"):
-    found = re.search(rf"{sentence} for ([^.]*)\.", page)
+def people(page, sentence="Access is lost for"):
+    found = re.search(rf"{sentence} ([^.]*)\.", page)
     return set(re.split(", | and ", found[1])) if found else set()
 
 

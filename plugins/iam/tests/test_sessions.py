@@ -90,7 +90,7 @@ def test_duration_has_a_default_and_a_range(connect, call, default, maximum):
         issued = reply["Credentials"]["Expiration"].timestamp() - (seconds or default)
         assert before.timestamp() <= issued <= datetime.now(UTC).timestamp()
     for seconds in (899, maximum + 1, -1, "soon"):
-        with pytest.raises(ClientError, match=f"ValidationError.*must be 900 to {maximum}"):
+        with pytest.raises(ClientError, match=f"ValidationError.*must be between 900 and {maximum}"):
             request(**CALLS[call], DurationSeconds=seconds)
 
 

@@ -21,5 +21,5 @@ def test_heal_after_is_a_duration_or_off(tmp_path, line, value):
 
 @pytest.mark.parametrize("text", ["0", "0s", "30", "-1m", "never", "on", "null"])
 def test_ambiguous_heal_after_is_refused(tmp_path, text):
-    with pytest.raises(ConfigError, match=r'heal_after: expected a time .* or "off"'):
+    with pytest.raises(ConfigError, match=r'heal_after: expected a duration .* or "off"'):
         heal_after(tmp_path, f"heal_after: {text}")

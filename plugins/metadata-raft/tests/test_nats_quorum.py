@@ -52,5 +52,5 @@ def test_new_servers_do_not_count_for_the_lowered_quorum() -> None:
 )
 def test_remedy_names_the_steps_before_the_rescue(answering: str, members: str, beginning: str) -> None:
     problem = quorum_problem(quorum_of("abcd", answering, members), len(members))
-    assert problem.text.startswith("2 of the 4 servers")
+    assert problem.text.startswith("2 of the 4 Raft log servers")
     assert problem.remedy.startswith(beginning)

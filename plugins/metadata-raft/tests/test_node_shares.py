@@ -85,7 +85,7 @@ def test_silent_nodes_with_all_copies_of_some_files_are_critical(sites):
     placement = Placement("abcde", 2, (), sites)
     share = len(set(placement.slices("a")) & set(placement.slices("b"))) / 256
     assert (reporter, problem.id, problem.severity) == ("c", "files-unreachable", "critical")
-    assert "nodes a, b do not answer" in problem.text
+    assert "Nodes a, b do not answer" in problem.text
     assert f"about {share:.1%} of the files" in problem.text
 
 

@@ -130,7 +130,7 @@ async def test_denied_key_is_unknown_only_in_describe(kms, service, provider):
     with answering(service, "AccessDeniedException"):
         with pytest.raises(UnknownKey, match="may not use it"):
             await provider.describe(arn)
-        with pytest.raises(KeyUnavailable, match=f"answers AccessDeniedException to Encrypt with {arn}"):
+        with pytest.raises(KeyUnavailable, match=f"returned AccessDeniedException to Encrypt with {arn}"):
             await provider.wrap(arn, KEY, {})
 
 

@@ -75,7 +75,7 @@ def test_old_root_key_is_not_needed_after_add_and_rotate(start, tmp_path):
     server, old = start(encryption={"root_key_file": str(file)}), file.read_text()
     for mode in ("s3", "kms"):
         server.s3.put_object(Bucket="vault", Key=mode, Body=b"data", **MODES[mode])
-    assert "has 2 keys" in run("key", "add", file)
+    assert "contains 2 keys" in run("key", "add", file)
     assert file.read_text().endswith(old)
     server.run("key", "rotate")
     server.s3.put_object(Bucket="vault", Key="new", Body=b"data")

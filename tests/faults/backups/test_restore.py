@@ -81,7 +81,7 @@ def test_unreadable_newest_backup_is_not_replaced_by_an_older_one(store):
     for words in ((), ("--at", "0s")):
         new, done = restore(store, *words)
         assert (done.returncode, new.exists()) == (2, False)
-        assert "points/0000000002 was changed" in done.stderr
+        assert "points/0000000002 was modified" in done.stderr
         assert "--number 1" in done.stderr
     new, done = restore(store, "--number", 1)
     assert "from backup 1 of " in done.stdout

@@ -115,7 +115,7 @@ class ClusterSettings:
             raise ValueError(f"weight: expected 1 to {MAX_WEIGHT}, found {self.weight}{hint}")
         if self.heal_after == 0:
             # It could mean "never" as well as "at once".
-            raise ValueError('heal_after: expected a time above 0 or "off", found 0')
+            raise ValueError('heal_after: expected a duration above 0 or "off", found 0')
         if self.zone and ZONE.fullmatch(self.zone) is None:
             raise ValueError(
                 "zone: expected at most 63 letters, digits and ._- that begin with a letter or digit, such "

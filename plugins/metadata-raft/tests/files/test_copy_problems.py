@@ -141,7 +141,7 @@ async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them
     with failing_disks(cluster, "ab"):
         cluster.tell(draining=("c",))
         problems = await rounds.wait_for_problems("node-draining", "files-moving")
-        assert f"hands {len(names)} files over" in problems["node-draining"]
+        assert f"handing {len(names)} files over" in problems["node-draining"]
         assert cluster["c"].names() == names
     await rounds.wait_for_problems()
     assert not cluster["c"].names()

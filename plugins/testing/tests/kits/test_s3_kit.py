@@ -126,7 +126,7 @@ def test_missing_package_is_one_line_with_the_pip_command(monkeypatch, capsys, a
         (["--endpoint", "localhost:9000"], "expected http://HOST:PORT or https://HOST"),
         (
             ["--endpoint", "http://127.0.0.1:1", "--access-key", "a"],
-            "only one of --access-key and --secret-key is given",
+            "only one of --access-key and --secret-key is set",
         ),
         (["--endpoint", "http://127.0.0.1:1", "--profile", "nobodys"], "nobodys"),
         (["--endpoint", "http://127.0.0.1:1", "--timeout", "0"], "--timeout 0: must be greater than 0"),

@@ -288,9 +288,9 @@ def test_filters_and_pages_select_requests(s3: Any, bucket: str, log: Log) -> No
     [
         ({"operation": "PutObjekt"}, "PutObject"),
         ({"operation": "GetObject,put_object"}, "PutObject"),
-        ({"status": "ok"}, "status must be 100 to 599"),
+        ({"status": "ok"}, "status must be between 100 and 599"),
         ({"after": -1}, "after must be"),
-        ({"limit": 10_001}, "limit must be 0 to 10000"),
+        ({"limit": 10_001}, "limit must be between 0 and 10000"),
         ({"key": "k" * 1025}, "key must have at most 1024"),
     ],
 )

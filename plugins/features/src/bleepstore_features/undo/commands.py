@@ -107,7 +107,7 @@ def _bucket_and_snapshot(source: str, options: Namespace) -> tuple[str, str | No
     if not bucket or not snapshot:
         raise CommandFailed(f"{source}: expected BUCKET@NAME, with the name of a snapshot")
     if given and options.snapshot != snapshot:
-        raise CommandFailed(f"{source} and {given[0]}: give only one of them")
+        raise CommandFailed(f"{source} and {given[0]}: specify only one of them")
     return bucket, snapshot
 
 

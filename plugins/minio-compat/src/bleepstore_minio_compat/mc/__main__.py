@@ -23,7 +23,7 @@ def main(words: list[str]) -> int:
         invocation = parse(words, os.environ)
         output.as_json = "json" in invocation.options
         if "debug" in invocation.options:
-            output.note("The --debug option is ignored.")
+            output.note("The option --debug is ignored.")
         if "help" in invocation.options:
             print_result(NOT_MINIO, "", *usage())
         elif "version" in invocation.options:
