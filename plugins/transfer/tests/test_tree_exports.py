@@ -92,7 +92,7 @@ def test_export_writes_all_objects_and_nothing_outside_the_directory(files, full
     told = {line.split(":")[0]: line for line in ran.lines[:-1]}
     assert f"photos/{ESCAPED}/a: " not in told
     assert told["escaped photos/a"].endswith(
-        f"saved as photos/{ESCAPED}/a, as other keys begin with this key and a slash"
+        f"saved as photos/{ESCAPED}/a because other keys begin with this key and a slash"
     )
     assert "the key begins or ends with a slash" in told["escaped photos//etc/passwd"]
     assert len(told) == len(HOSTILE) - 2

@@ -212,7 +212,7 @@ def test_key_of_another_user_is_a_problem_until_it_is_removed_there(store):
     bob = add_access_key(store.server.url, FIRST, UserName="bob", AccessKeyId="app")
     store.start(entry(rights=["read-only"]))
     problem = wait_for_problem(store.server, "user-key-taken")
-    assert "user bob has it" in problem["text"]
+    assert "user bob already has it" in problem["text"]
     assert "bleepstore user key bob --remove app" in problem["remedy"]
     assert (store.list(APP), store.list(bob)) == ("403 SignatureDoesNotMatch", DENIED)
     store.client("iam").delete_access_key(UserName="bob", AccessKeyId="app")

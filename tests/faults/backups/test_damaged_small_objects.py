@@ -38,7 +38,7 @@ def test_restore_names_the_last_intact_backup_and_its_command_fixes_the_object(a
     aging.later(1, status=1)
     new = aging.folder / "new data"
     output, _ = aging.command("restore", new, aging.url, "--key-file", aging.key, status=1)
-    assert "1 object of backup 3 cannot be read" in output
+    assert "1 object in backup 3 cannot be read" in output
     assert "photos/small: backup 2 has the most recent intact copy" in output
     (problem,) = Problems(new).recorded("damaged-object")
     assert f"{aging.url} --key-file {aging.key} --missing" in problem.remedy

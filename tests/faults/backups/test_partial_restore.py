@@ -35,7 +35,7 @@ def test_export_names_damaged_objects_and_bad_input(store):
     change(saved_file(store, "more-0"))
     saved_file(store, "more-1").unlink()
     out = store.folder / "out"
-    assert re.search("more-0.*was changed", output := store.run("export", store.url, out, status=1))
+    assert re.search("more-0.*was modified", output := store.run("export", store.url, out, status=1))
     assert re.search("more-1.*is missing", output)
     assert sorted(files_in(out / "photos")) == ["large", "more-2", "small"]
     for words, message in (

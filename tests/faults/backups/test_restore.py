@@ -84,7 +84,7 @@ def test_unreadable_newest_backup_is_not_replaced_by_an_older_one(store):
         assert "points/0000000002 was modified" in done.stderr
         assert "--number 1" in done.stderr
     new, done = restore(store, "--number", 1)
-    assert "from backup 1 of " in done.stdout
+    assert "from backup 1 from " in done.stdout
     assert store.objects(new) == FILES
 
 

@@ -105,7 +105,7 @@ def test_restored_backup_has_the_mark_of_its_origin(tmp_path, is_marked):
     [
         ("server: {workers: 2}", "server.workers: a server with --for-tests can have only one worker"),
         (CLUSTER, "this is a cluster node"),
-        (GATEWAY, "this is a gateway to aws"),
+        (GATEWAY, "this server is a gateway to aws"),
         ("plugins: {disabled: [rehearsal]}", "plugins.disabled lists rehearsal"),
     ],
 )

@@ -154,7 +154,7 @@ INVALID = {
     "InvalidRequest:Metrics": [
         lambda to: [rule(to, to={"ReplicationTime": {**ENABLED, "Time": {"Minutes": 15}}})]
     ],
-    "InvalidRequest:neither in replication.targets": [lambda to: [rule("unknown")]],
+    "InvalidRequest:neither in this server's replication.targets": [lambda to: [rule("unknown")]],
     "InvalidArgument:unique": [lambda to: [rule(to, ID="a"), rule(to, ID="a", priority=2)]],
     "InvalidArgument:255": [lambda to: [rule(to, ID="a" * 256)]],
     "InvalidArgument:ARN": [lambda to: [rule(to, Destination={"Bucket": to})]],

@@ -57,7 +57,7 @@ MISTAKES = {
     "state --as-bucket pics": "--as-bucket applies only to a served folder",
     "state --exclude venv": "--exclude applies only to a served folder",
     "state --files share --as-bucket 'My Pics'": "must not be reserved: use my-pics",
-    "state --files share --as-bucket pics --bucket other": "--bucket: has other, but --as-bucket makes",
+    "state --files share --as-bucket pics --bucket other": "--bucket: lists other, but --as-bucket makes",
     "state --files share --exclude a/b": "must be one name without a slash",
     "state --files ~/gone": "{here}/gone: the folder to serve does not exist",
     "state --files share/photos/cat.jpg": "is not a folder",
