@@ -100,7 +100,7 @@ def test_damaged_rows_are_corrected_taken_from_the_backup_or_named(
             flip_bit(database, at, bit)
     output = salvage(old, new, "--backup", backup, status=1)
     assert "damage kept/empty: the row of the object had one flipped bit, and was corrected" in output
-    assert "damage kept/small: the row of the object was damaged, and was recovered from the backup" in output
+    assert "damage kept/small: the row of the object was damaged, and is taken from the backup" in output
     assert "lost kept/newer: the object is lost: its row is damaged or missing" in output
     assert read_all(new.start()) == OBJECTS
     assert read_all(new, "lost-and-found") == {"kept/newer": OBJECTS["large"]}

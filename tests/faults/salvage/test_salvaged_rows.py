@@ -90,9 +90,9 @@ def test_random_damages_are_reported_and_give_no_wrong_byte(sample: SampleStore,
 @pytest.mark.parametrize(
     ("statement", "finding"),
     [
-        ("UPDATE segments SET offset = 1 WHERE start = 0 AND length = blob_size", "part list"),
-        ("UPDATE segments SET offset = 1 WHERE start = 0 AND blob_size - length = 16", "part list"),
-        ("UPDATE segments SET start = start + 1 WHERE start > 0", "part list"),
+        ("UPDATE segments SET offset = 1 WHERE start = 0 AND length = blob_size", "of its parts"),
+        ("UPDATE segments SET offset = 1 WHERE start = 0 AND blob_size - length = 16", "of its parts"),
+        ("UPDATE segments SET start = start + 1 WHERE start > 0", "of its parts"),
         ("UPDATE current SET attributes = replace(attributes, 'kms', x'eb6d73')", "its row has invalid text"),
         ("UPDATE keys SET id = 'f' || id", "its data key is missing"),
         ("UPDATE history SET attributes = 'Z' || substr(attributes, 2)", "its attributes are damaged"),
