@@ -192,7 +192,7 @@ def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, s
     add_disk(root_of(server), small)
     ballast = small / "ballast"
     ballast.write_bytes(bytes(shutil.disk_usage(small).free - 6 * MB))
-    assert "MiB are missing" in disks(server, "drain", root_of(server)).stderr
+    assert "MiB more is needed" in disks(server, "drain", root_of(server)).stderr
     assert states(server) == ["active", "active"]
     ballast.unlink()
     server.kill()

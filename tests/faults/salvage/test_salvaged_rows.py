@@ -117,7 +117,7 @@ def test_zeroed_leaf_costs_only_its_rows_and_names_the_range(salvage: Salvage) -
     assert salvage.found(
         "lost", f"after {BUCKET}/{key_of(numbers[0] - 1)} and before {BUCKET}/{key_of(numbers[-1] + 1)}"
     )
-    assert salvage.found("lost", f"had 400 objects and versions, and now has {400 - len(numbers)} now")
+    assert salvage.found("lost", f"had 400 objects and versions, and now has {400 - len(numbers)}")
     assert not salvage.unexpected()
 
 
