@@ -22,7 +22,7 @@ def test_at_accepts_a_time_as_the_list_shows_it(aging):
     aging.later(1)
     shown = aging.run("backups").splitlines()[1].split("  ")
     time = next(column.strip() for column in shown if "UTC" in column)
-    assert "backup 1 of" in aging.run("backups", "check", "--at", time)
+    assert "backup 1 from" in aging.run("backups", "check", "--at", time)
 
 
 def test_words_in_the_wrong_place_are_named(aging, monkeypatch):
