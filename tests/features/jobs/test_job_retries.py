@@ -65,7 +65,7 @@ def test_waiting_job_shows_the_cause_lets_other_jobs_run_and_continues(server, c
     other = server.jobs.create(TAGGING, generated(server.bucket("b")), Report=NO_REPORT)
     assert server.jobs.wait(other)["Status"] == "Complete"
     assert cause in run("batch", "show", job, "--endpoint", server.url)
-    assert len(server.log_lines(f"job {job} waits")) == 1
+    assert len(server.log_lines(f"job {job} will be retried")) == 1
     fail_requests(server)
     assert server.jobs.wait(job)["ProgressSummary"]["NumberOfTasksSucceeded"] == 2
     wait_for(lambda: not reason_of(server, job))
