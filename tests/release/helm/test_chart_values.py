@@ -46,7 +46,7 @@ INVALID = [
     ({"persistence": {"enabled": False}}, "persistence.enabled: cannot be false"),
     ({"persistence": {"existingClaim": "export"}}, f"create the claim with the name data-{NAME}-0"),
     ({"persistence": {"size": "100GB"}}, "/persistence/size"),
-    ({"extraVolumeMounts": [{"name": "a", "mountPath": "/data/objects"}]}, "would hide the data"),
+    ({"extraVolumeMounts": [{"name": "a", "mountPath": "/data/objects"}]}, "would hide the store's data"),
     ({"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "the chart already has a volume named data"),
     ({"config": {"storage": {"local": {"root_dir": "/tmp"}}}}, "config.storage.local.root_dir: is set by"),
     ({"config": {"console": {"enabled": False}}}, "use console.enabled"),
