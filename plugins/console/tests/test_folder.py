@@ -21,7 +21,8 @@ def test_new_bucket_is_listed_and_opened(console, s3):
     reply = console.post("/buckets", data={"name": "made-here"})
     assert reply.headers["location"] == "/buckets/made-here"
     assert "This bucket is empty" in shown(console.get("/buckets/made-here"))
-    assert "made-here" in shown(console.get("/"))
+    # Other tests may have left more buckets than the unfiltered list shows.
+    assert 'href="/buckets/made-here"' in shown(console.get("/", params={"bucket": "made"}))
     s3.delete_bucket(Bucket="made-here")
 
 

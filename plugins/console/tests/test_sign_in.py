@@ -94,10 +94,10 @@ def test_only_a_page_of_the_console_is_asked_for_a_secret(visitor):
 
 
 @pytest.mark.parametrize("origin", ["http://evil.test", "http://127.0.0.1:9", "http://[", "null", ""])
-def test_write_from_another_page_is_refused(console, origin):
+def test_write_from_another_page_is_refused(console, s3, origin):
     reply = console.post("/buckets", data={"name": "made-by-a-stranger"}, headers={"Origin": origin})
     assert reply.status_code == 403
-    assert "made-by-a-stranger" not in console.get("/").text
+    assert "made-by-a-stranger" not in [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
 
 
 def test_host_name_that_a_stranger_could_register_is_refused(console):
