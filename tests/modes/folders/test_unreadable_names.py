@@ -57,7 +57,8 @@ def test_advice_of_status_hides_exactly_the_unreadable_names(own_server, as_buck
     server.prelude += PRIVACY.format(names=[*PROTECTED, "secret", "closed"])
     wait_for_problem(server.restart(), "files-unreadable")
     files["exclude"] = advised_patterns(status_command(server).stdout)
-    assert advised_patterns(server.log.read_text()) == files["exclude"]
+    # The log has the advice of an earlier round, which may have scanned the buckets in another order.
+    assert sorted(advised_patterns(server.log.read_text())) == sorted(files["exclude"])
     server.restart()
     wait_for(lambda: list(listed(server, "pictures") or ()) == visible)
     assert not problems(server, "files-unreadable")
