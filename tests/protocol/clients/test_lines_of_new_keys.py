@@ -65,7 +65,7 @@ def page_of_new_user(server: ServerProcess, rights: str) -> dict[str, list[str]]
         form = {"name": f"u-{uuid.uuid4().hex[:8]}", "rights": name, "bucket": place}
         page = console.post("/users", data=form, follow_redirects=True, timeout=60).text
     parts = re.findall(r"<summary>([^<]+)</summary>(.*?)</details>", page, re.DOTALL)
-    texts = re.compile(r"<(?:pre[^>]*|code)>([^<]*)")
+    texts = re.compile(r"<(?:pre|code)[^>]*>([^<]*)")
     return {program: [html.unescape(text) for text in texts.findall(part)] for program, part in parts}
 
 
