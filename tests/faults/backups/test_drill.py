@@ -62,6 +62,7 @@ def test_server_is_restored_from_url_credentials_and_key_and_the_target_shows_no
 
     new = encrypting_server(tmp_path / "new machine")
     output = run("restore", new.data, url, "--key-file", key, environ=environ)
+    assert output.index("--take-over") < output.index("Start the server:")
     words = shlex.split(output.partition("Start the server:\n")[2].splitlines()[0])
     assert words[-3:] == ["bleepstore", "serve", str(new.data)]
     new.environ = dict(word.split("=", 1) for word in words[:-3])

@@ -199,12 +199,19 @@ class Restore:
             *advice,
             *await asyncio.to_thread(new.access_lines, new.database),
             *new.rescan_lines(),
-            f"{'The backup has no files. Mount their folder, then start' if new.serves_folder else 'Start'} "
-            "the server:",
-            f"  {start}",
-            *(() if new.is_trial else (TAKE_OVER, f"  {take_over}")),
+            *self._next_steps(take_over, start),
             as_json=self._options.json,
         )
+
+    def _next_steps(self, take_over: str, start: str) -> Iterator[str]:
+        if self._new.serves_folder:
+            yield "The backup has no files. Mount their folder first."
+        # The server backs up when it starts, and that fails until it has taken over the target.
+        if not self._new.is_trial:
+            yield TAKE_OVER
+            yield f"  {take_over}"
+        yield "Start the server:"
+        yield f"  {start}"
 
     def _damage_lines(self) -> Iterator[str]:
         damage = self._damage
