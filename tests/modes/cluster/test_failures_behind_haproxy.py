@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException
 from json import dumps
@@ -35,11 +35,16 @@ SLACK = 3
 """Seconds by which a busy machine may delay the partition, a heartbeat or a health check."""
 ROUND = 6
 """So many requests reach each of three nodes twice."""
+ATTEMPTS = 5
+"""How often a test tries to freeze a node that is still in use."""
 
 ROOT_KEYS = Account("team", "a-secret-of-yours")
 READ_ALL = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:Get*", "Resource": "*"}]}
 STRONG = {"x-bleepstore-consistency": "strong"}
 NO_ANSWER = 0
+
+Writes = dict[str, HTTPConnection]
+"""Requests that await their answers, by path."""
 
 
 def send(
@@ -200,22 +205,38 @@ def test_frozen_node_blocks_no_client_and_serves_nothing_outdated(cluster: Clust
     cluster.network.machines[3].run(lambda: check_freeze(cluster))
 
 
+@contextmanager
+def frozen_with_writes(cluster: Cluster, bucket: str) -> Iterator[tuple[Node, Node, Writes]]:
+    """Freeze a follower that HAProxy uses and send writes. Yields the follower, leader and writes."""
+    for attempt in range(ATTEMPTS):
+        cluster.wait_until_whole()
+        frozen, leader = cluster.follower_and_leader()
+        paths = [f"/{bucket}/new-{attempt}-{number}" for number in range(ROUND)]
+        with stopped(cluster.nodes, None, cluster.nodes.index(frozen)):
+            # The node's kernel still accepts connections, so some of these writes wait there.
+            writes = {path: send(cluster.balancer.url, "PUT", path) for path in paths}
+            if not cluster.balancer.is_down(frozen.name):
+                yield frozen, leader, writes
+                return
+        # On a busy machine, a node can lag and leave service just before the freeze. It then gets no write.
+        for write in writes.values():
+            write.close()
+    pytest.fail(f"HAProxy dropped the node before each freeze:\n{cluster.balancer.log.read_text()}")
+
+
 def check_freeze(cluster: Cluster) -> None:
     cluster.wait_until_whole()
     url = cluster.balancer.url
-    frozen, leader = cluster.follower_and_leader()
+    _, leader = cluster.follower_and_leader()
     secrets = Secrets.create(leader)
     assert secrets.statuses(url) == EXISTING
-    paths = [f"/{secrets.bucket}/new-{number}" for number in range(ROUND)]
 
-    with stopped(cluster.nodes, None, cluster.nodes.index(frozen)):
-        # The node's kernel still accepts connections, so some of these writes wait there.
-        writes = {path: send(url, "PUT", path) for path in paths}
+    with frozen_with_writes(cluster, secrets.bucket) as (frozen, leader, writes):
         secrets.delete(leader)
 
         # HAProxy ends them while the node is frozen, and does not repeat them at another node.
         failed = [path for path, write in writes.items() if status_of(write) != 200]
-        assert 0 < len(failed) < ROUND
+        assert 0 < len(failed) < ROUND, cluster.balancer.log.read_text()
         assert {ask(url, "HEAD", path) for path in failed} == {404}
 
         assert {ask(url, "PUT", path) for path in failed} == {200}
