@@ -21,6 +21,7 @@ from tests.support.commands import run_command
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
+from tests.support.status_client import problems
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -150,12 +151,37 @@ def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(serve
     ]
     assert "BACKUP --missing" in " ".join(summary["messages"])
     status = run_command("status", "--config", server.configure(), "--endpoint", server.url).stdout
-    assert status.count("abandoned") == 2
+    # The running server also searches for the lost files, so either of the two may have written the cause.
+    assert status.count("cannot be read: its file") == 2
     assert "disk-missing" not in status
 
     assert "are available again" in disks(server, "add", away).stdout
     assert s3.get_object(Bucket="photos", Key=odd, VersionId=version)["Body"].read() == content("old")
     s3.close()
+
+
+def test_forget_records_the_cause_and_the_search_for_lost_files_keeps_it(server):
+    # The third disk stays, because a store with only its data directory does not search.
+    second = added(server, "second")
+    third = added(server, "third")
+    server.s3.create_bucket(Bucket="photos")
+    with writing_to(second, third, root_of(server)):
+        server.s3.put_object(Bucket="photos", Key="forgotten", Body=content("forgotten"))
+    with writing_to(third, second, root_of(server)):
+        server.s3.put_object(Bucket="photos", Key="removed", Body=content("removed"))
+    assert server.stop() == 0
+    lose(second)
+    disks(server, "forget", second, "--yes")
+
+    # Only the server's search finds this loss, so its problem shows that the search has run.
+    (name,) = files_on(third)
+    (third / "blobs" / name[-2:] / name).unlink()
+    server.start()
+    wait_for(lambda: "photos/removed" in [problem["subject"] for problem in problems(server)])
+
+    texts = {problem["subject"]: problem["text"] for problem in problems(server, "damaged-object")}
+    assert "its file was on a disk that was abandoned" in texts["photos/forgotten"]
+    assert "its file is missing or damaged" in texts["photos/removed"]
 
 
 def test_forget_with_another_missing_disk_needs_both_if_objects_are_lost(server):
