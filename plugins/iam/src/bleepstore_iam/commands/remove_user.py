@@ -8,7 +8,8 @@ from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.terminal import add_json_option, print_error, print_outcome
 
 RETURNS = (
-    "came from the setting `users`: remove it there too, or the server will recreate it at the next startup"
+    "came from the setting `users`: if it is still listed there, remove it, or the server will recreate it "
+    "at the next startup"
 )
 _PARTS = (
     ("ListAccessKeys", "AccessKeyMetadata", "{*}AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
