@@ -443,4 +443,8 @@ def _restored_keys(users: Mapping[str, Sequence[str]]) -> Iterator[str]:
         "Secret keys that were replaced after the backup are valid again, and so are users and keys that "
         "were removed or disabled. Repeat these changes before clients can reach the server."
     )
-    yield "To remove one: `bleepstore user remove NAME`, or `bleepstore user key NAME --remove ACCESS_KEY`"
+    yield (
+        f"To do that, first start the server with --host 127.0.0.1{FREE_PORTS}, and pass the endpoint that "
+        "it prints as --endpoint to `bleepstore user remove NAME` or `bleepstore user key NAME --remove "
+        "ACCESS_KEY`. Then stop the server."
+    )

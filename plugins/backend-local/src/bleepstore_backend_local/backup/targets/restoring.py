@@ -58,7 +58,7 @@ TAKE_OVER = "If the original store is no longer running, let this one continue i
 NOT_SAVED = (
     "The configuration is not in the backup, and neither are the credentials of the root account and other "
     "configured accounts: provide them to the server again, for example with --config FILE. Without its "
-    "configuration, the server makes no scheduled backups."
+    "configuration, the server uses the public default credentials and makes no scheduled backups."
 )
 
 
