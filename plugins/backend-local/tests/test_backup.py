@@ -261,6 +261,7 @@ async def test_restore_names_the_users_and_active_keys_that_it_brings_back(store
     assert lines[:3] == ["  alice: AK1", "  bob: no active key", "  c00: no active key"]
     assert lines[20:] == ["  2 more: start the server and run `bleepstore user list`"]
     assert "bleepstore user remove NAME" in last
+    assert "BLEEPSTORE_LIFECYCLE_PAUSED=true" in last
     assert "--host 127.0.0.1 --port 0 --console-address 127.0.0.1:0" in last
 
 

@@ -444,7 +444,8 @@ def _restored_keys(users: Mapping[str, Sequence[str]]) -> Iterator[str]:
         "were removed or disabled. Repeat these changes before clients can reach the server."
     )
     yield (
-        f"To do that, first start the server with --host 127.0.0.1{FREE_PORTS}, and pass the endpoint that "
-        "it prints as --endpoint to `bleepstore user remove NAME` or `bleepstore user key NAME --remove "
-        "ACCESS_KEY`. Then stop the server."
+        "To do that, first start the server with BLEEPSTORE_LIFECYCLE_PAUSED=true and "
+        f"--host 127.0.0.1{FREE_PORTS}. Pass the endpoint that it prints as --endpoint to "
+        "`bleepstore user remove NAME` or `bleepstore user key NAME --remove ACCESS_KEY`. "
+        "Then stop the server."
     )
