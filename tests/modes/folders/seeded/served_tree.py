@@ -8,7 +8,8 @@ import itertools
 import re
 import shutil
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote
 
@@ -53,6 +54,17 @@ async def scan(self, original=scanner.Scanner.scan):
 scanner.Scanner.scan = scan
 """
 """A prelude. Calls are slow, and no timeout ends a wait. A round locks ``share.rounds`` and adds a byte."""
+HELD_READS = """
+def read(self, *, first=False, original=reading.OpenFile.read):
+    if not first:
+        with open({path!r}, "ab", buffering=0) as reads:
+            reads.write(b".")
+            fcntl.flock(reads, fcntl.LOCK_SH)
+    return original(self, first=first)
+
+reading.OpenFile.read = read
+"""
+"""A prelude. Each piece of a file after the first adds a byte to ``path``, and waits while that is locked."""
 BELOW_MOUNT_POINT = ("nothing", "an old mark", "an old mark, folders and a stray file")
 
 
@@ -86,7 +98,10 @@ class File:
 class ServedTree:
     def __init__(self, directory: Path, *, as_bucket: bool, fault: str = "") -> None:
         """``fault``: Python that the server runs before it starts."""
-        self.server = folder_server(directory, prelude=QUICK_ROUNDS + WIDER_RACES + fault)
+        self._reads = directory / "reads"
+        self._reads.touch()
+        held_reads = HELD_READS.format(path=str(self._reads))
+        self.server = folder_server(directory, prelude=QUICK_ROUNDS + WIDER_RACES + held_reads + fault)
         self.share = share_of(self.server)
         self.top = self.share if as_bucket else self.share / BUCKET
         self.top.mkdir(exist_ok=True)
@@ -155,6 +170,18 @@ class ServedTree:
         with self._rounds.open("rb") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             yield
+
+    @contextlib.contextmanager
+    def in_the_middle_of(self, download: Callable[[], None]) -> Iterator[None]:
+        """Download a large file, and hold the server after the first piece until the block ends."""
+        # A scan also reads files, and must not be mistaken for the download.
+        with self.between_rounds(), ThreadPoolExecutor(1) as thread, self._reads.open("rb") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            pieces = self._reads.stat().st_size
+            running = thread.submit(download)
+            wait_for(lambda: self._reads.stat().st_size > pieces, "the second piece of a download")
+            yield
+        running.result()
 
     # --- requests ---------------------------------------------------------------------------------------
 

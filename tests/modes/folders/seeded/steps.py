@@ -47,7 +47,7 @@ class Steps:
 
     def cycle(self) -> None:
         """Run each kind of step, in a new order."""
-        steps = [self.use_files] * 15 + [self.move_folder] * 3
+        steps = [self.use_files] * 15 + [self.move_folder] * 3 + [self.change_ctime_during_download]
         steps += [partial(self.unmount, below) for below in BELOW_MOUNT_POINT]
         for step in self.chance.sample(steps, len(steps)):
             self._add_files()
@@ -61,6 +61,21 @@ class Steps:
         """It does not wait for a scan, so the next step meets stale rows."""
         self._together(actions := self._choose(self.files))
         self._check(actions)
+
+    def change_ctime_during_download(self) -> None:
+        """On a busy machine, ``use_files`` rarely has this race: the program ends before the server reads."""
+        tree, chance = self.tree, self.chance
+        key = self._new_key("")
+        self.files[key] = tree.new_file(is_large=True, is_upload=False)
+        write(tree.top / key, self.files[key].content)
+        self._settle()
+
+        download = Download(tree, chance, key, "")
+        change = chance.choice((Chmod, Link))(tree, chance, key, "")
+        with tree.in_the_middle_of(download.run):
+            change.run()
+        print(download, change, "", sep="\n")
+        self._check([download, change])
 
     def move_folder(self) -> None:
         tree, chance = self.tree, self.chance
