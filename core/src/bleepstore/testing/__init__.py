@@ -1,7 +1,7 @@
 """An S3 server for the tests of any project, and conformance kits for plugins and S3 servers.
 
-:class:`Server` runs an S3 server during tests. ``bleepstore.pytest_plugin`` has fixtures for it. ``mock_s3``
-sends all S3 requests of boto3 to such a server, with any test runner.
+:class:`Server` runs an S3 server during tests. ``bleepstore.pytest_plugin`` has fixtures for it. ``mock_aws``
+sends all S3 requests of a test to such a server, with any test runner.
 
 The conformance kits test the contracts of BleepStore. The author of a plugin writes a class with one fixture
 and inherits all tests:
@@ -30,15 +30,22 @@ with suppress(Exception):
     from bleepstore.testing.recorded_requests import Request
     from bleepstore.testing.server import Server
 
-__all__ = ["Fault", "Hold", "Request", "Server", "mock_s3"]
-_MODULES = dict(zip(__all__, ("faults", "faults", "recorded_requests", "server", "s3_mock"), strict=True))
+__all__ = ["Fault", "Hold", "Request", "Server", "mock_aws", "mock_s3"]
+_MODULES = {
+    "Fault": "faults",
+    "Hold": "faults",
+    "Request": "recorded_requests",
+    "Server": "server",
+    "mock_aws": "s3_mock",
+    "mock_s3": "s3_mock",
+}
 
 if TYPE_CHECKING:
-    from bleepstore.testing.s3_mock import mock_s3
+    from bleepstore.testing.s3_mock import mock_aws, mock_s3
 else:
 
     def __getattr__(name: str) -> object:
-        """Import ``mock_s3`` or a module at its first use, or repeat an import that has failed."""
+        """Import a mock or a module at its first use, or repeat an import that has failed."""
         if name not in _MODULES:
             return forwarding.submodule(sys.modules[__name__], name)
         return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)

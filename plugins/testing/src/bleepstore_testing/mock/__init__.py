@@ -1,1 +1,1 @@
-"""``mock_s3``, which sends the S3 requests of a test to a test server."""
+"""``mock_aws`` and ``mock_s3``, which send the S3 requests of a test to a test server."""

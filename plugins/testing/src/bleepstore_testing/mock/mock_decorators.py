@@ -1,4 +1,4 @@
-"""Wraps the functions and classes that ``mock_s3`` decorates. It imports neither unittest nor pytest."""
+"""Wraps the functions and classes that the mocks decorate. It imports neither unittest nor pytest."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ def decorate(target: Any, use: NewUse) -> Any:
         _decorate_class(target, use)
         return target
     if _is_fixture(target):
-        raise TypeError("put @mock_s3 below @pytest.fixture, not above it")
+        raise TypeError("put @mock_aws or @mock_s3 below @pytest.fixture, not above it")
     if isinstance(target, staticmethod | classmethod):
         return type(target)(_decorate_function(target.__func__, use))
     if not callable(target):
-        raise TypeError(f"mock_s3 decorates a function or a class, not {target!r}; use strict= or config=")
+        raise TypeError(f"the mock decorates a function or a class, not {target!r}; use strict= or config=")
     return _decorate_function(target, use)
 
 

@@ -1,4 +1,4 @@
-"""The one server behind ``mock_s3`` in this process, and the uses of it that have not ended."""
+"""The one server behind the mocks in this process, and the uses of it that have not ended."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from threading import RLock
 
 from bleepstore_testing.server.redirection import redirected
+from bleepstore_testing.server.redirection.route import Protection
 from bleepstore_testing.server.rehearsing import POSITION
 from bleepstore_testing.server.server import Server
 
@@ -58,6 +59,7 @@ class MockServer:
         is_test: bool = False,
         reset: bool = True,
         remove_data: bool = True,
+        protection: Protection | None = None,
     ) -> Iterator[Use]:
         """Redirect during a block. Raises AssertionError at its end if a fault has matched no request.
 
@@ -68,7 +70,7 @@ class MockServer:
             with self._lock:
                 use = self._begin(strict, is_test=is_test, reset=reset or not self._has_kept_data)
                 use.remove_data = remove_data
-                stack.enter_context(redirected(use.server))
+                stack.enter_context(redirected(use.server, protection))
                 self._uses.append(use)
             try:
                 yield use

@@ -1,7 +1,8 @@
-"""``mock_s3``: sends the S3 requests of a test to a real server on this machine."""
+"""``mock_aws`` and ``mock_s3``: they send the S3 requests of a test to a real server on this machine."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from functools import partial
@@ -10,13 +11,14 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from bleepstore_testing.mock.mock_decorators import decorate
 from bleepstore_testing.mock.mock_uses import MOCK_SERVER, Use
+from bleepstore_testing.server.redirection.route import Protection
 
 if TYPE_CHECKING:
     from bleepstore_testing.server.server import Server
 
 _OF_SERVER = frozenset(
     ("fail", "hold", "age", "requests", "events", "create_bucket", "delete_bucket", "reset", "environment")
-) | {"fork_bucket", "keep_bucket", "endpoint", "access_key", "secret_key", "region"}
+) | {"fork_bucket", "keep_bucket", "policy", "permissions", "endpoint", "access_key", "secret_key", "region"}
 """The attributes of the server that an active mock has too."""
 
 _T = TypeVar("_T")
@@ -26,13 +28,17 @@ _Config = Mapping[str, Any]
 class MockS3:
     """A decorator for functions and classes, and a context manager. It also has ``start`` and ``stop``.
 
-    While it is active, botocore and aiobotocore send S3 requests only to one server of this process, and the
-    mock has that server's ``fail``, ``hold``, ``age``, ``requests`` and ``events``. Each outermost use begins
-    with the state of a new server. Uses inside it share that state.
+    While it is active, botocore and the data libraries send S3 requests to one server of this process, and
+    the mock has that server's methods, such as ``fail``, ``requests`` and ``policy``. Each outermost use
+    begins with the state of a new server. Uses inside it share that state.
+
+    ``mock_aws`` and ``mock_s3`` are its instances. ``mock_aws`` (since API 2.9) also replaces the credentials
+    and refuses requests to other AWS services.
     """
 
     def __init__(self, *, strict: bool | None = None) -> None:
         self._strict = strict
+        self._protection: Protection | None = None
         self._started: list[tuple[AbstractContextManager[Use], Use]] = []
 
     @overload
@@ -63,28 +69,38 @@ class MockS3:
         """Decorate a function or class. Without one, return a new mock.
 
         ``strict=True`` refuses unknown keys, wrong clocks and invented names, as AWS does. By default, a use
-        is lenient unless it is inside a strict one. moto's ``config`` has no effect, and raises ValueError if
-        it excludes S3. ``reset`` and ``remove_data`` are those of :meth:`start` and :meth:`stop`.
-        These three arguments exist since API 2.7.
+        is lenient unless it is inside a strict one. Of moto's ``config``, only ``passthrough`` has an effect:
+        ``mock_aws`` lets these requests pass. It raises ValueError if it excludes S3. ``reset`` and
+        ``remove_data`` are those of :meth:`start` and :meth:`stop`. These three exist since API 2.7.
         """
-        _check_config(config)
+        _check_config(config, self._name)
+        protection = self._protection
+        if protection is not None and config is not None:
+            protection = _protection_of(config)
         strict = self._strict if strict is None else strict
         if target is not None:
-            return decorate(
-                target, partial(MOCK_SERVER.use, strict=strict, reset=reset, remove_data=remove_data)
+            use = partial(
+                MOCK_SERVER.use, strict=strict, reset=reset, remove_data=remove_data, protection=protection
             )
+            return decorate(target, use)
         if not (reset and remove_data):
             raise TypeError(
                 "without a function to decorate, call start(reset=False) and stop(remove_data=False)"
             )
-        return MockS3(strict=strict)
+        mock = MockS3(strict=strict)
+        mock._protection = protection
+        return mock
+
+    @property
+    def _name(self) -> str:
+        return "mock_s3" if self._protection is None else "mock_aws"
 
     def start(self, reset: bool = True) -> Server:
         """Begin a use, and return the server. Raises RuntimeError if requests cannot be redirected.
 
         With ``reset=False``, it continues with the state that ``stop(remove_data=False)`` has kept.
         """
-        block = MOCK_SERVER.use(strict=self._strict, reset=reset)
+        block = MOCK_SERVER.use(strict=self._strict, reset=reset, protection=self._protection)
         use = block.__enter__()
         self._started.append((block, use))
         return use.server
@@ -106,26 +122,26 @@ class MockS3:
         """Stop the mock, as :meth:`stop` does. An unused fault does not hide an error of the block."""
         __tracebackhide__ = True
         if not self._started:
-            raise RuntimeError("mock_s3.stop() was called without start() on the same object")
+            raise RuntimeError(f"{self._name}.stop() was called without start() on the same object")
         block, _ = self._started.pop()
         block.__exit__(kind, error, trace)
 
     def __getattr__(self, name: str) -> Any:
         """An attribute of the server, such as ``fail``."""
+        if name.startswith("_"):
+            raise AttributeError(name)  # `copy` asks before the instance has its own attributes
+        mock = self._name
         if name not in _OF_SERVER:
-            raise AttributeError(f"mock_s3 has no attribute {name!r}")
+            raise AttributeError(f"{mock} has no attribute {name!r}")
         if (server := MOCK_SERVER.current) is None:
-            raise RuntimeError(
-                f"mock_s3.{name} needs an active mock: use it inside @mock_s3 or with mock_s3()"
-            )
+            raise RuntimeError(f"{mock}.{name} needs an active mock: use it inside @{mock} or with {mock}()")
         return getattr(server, name)
 
 
-def _check_config(config: object) -> None:
-    """Check the argument ``config`` of moto's ``mock_aws``, which ``mock_s3`` accepts.
+def _check_config(config: object, mock: str) -> None:
+    """Check the argument ``config`` of moto's ``mock_aws``.
 
-    No option has an effect: they are about other services, or about keys and sessions, which the mock does
-    not change. Raises TypeError for a wrong form, and ValueError if requests to S3 are not to reach the mock.
+    Raises TypeError for a wrong form, and ValueError if requests to S3 are not to reach the mock.
     Authority: https://docs.getmoto.org/en/latest/docs/configuration/index.html
     """
     core = _section(_section(config, "config").get("core"), "config: core")
@@ -138,9 +154,36 @@ def _check_config(config: object) -> None:
     }.items():
         if excludes_s3:
             raise ValueError(
-                f"config: core.{option} excludes requests to S3, but mock_s3 intercepts all of them: remove "
+                f"config: core.{option} excludes requests to S3, but {mock} intercepts all of them: remove "
                 "the option, and send such requests between stop(remove_data=False) and start(reset=False)"
             )
+
+
+def _protection_of(config: _Config) -> Protection:
+    """The protection with the exceptions of a checked ``config``. Raises TypeError and ValueError."""
+    core = config.get("core") or {}
+    if not core.get("mock_credentials", True):
+        raise ValueError(
+            "config: core.mock_credentials is False, but mock_aws always replaces the credentials: remove "
+            "the option, or use mock_s3, which keeps them"
+        )
+
+    passthrough = core.get("passthrough") or {}
+    services = _strings(passthrough, "services")
+    urls = _strings(passthrough, "urls")
+    for url in urls:
+        try:
+            re.compile(url)
+        except re.error as error:
+            raise ValueError(f"config: core.passthrough.urls: {url!r} is not a pattern: {error}") from None
+    return Protection(services=services, urls=urls)
+
+
+def _strings(passthrough: _Config, name: str) -> tuple[str, ...]:
+    values = passthrough.get(name) or ()
+    if isinstance(values, str) or not all(isinstance(value, str) for value in values):
+        raise TypeError(f"config: core.passthrough.{name} must be a list of strings, not {values!r}")
+    return tuple(values)
 
 
 def _section(value: object, name: str) -> Mapping[str, Any]:
@@ -150,3 +193,5 @@ def _section(value: object, name: str) -> Mapping[str, Any]:
 
 
 mock_s3 = MockS3()
+mock_aws = MockS3()
+mock_aws._protection = Protection()

@@ -272,6 +272,8 @@ class Server(Rehearsing):
                 f"reset(initial=True) needs a test server: remove the setting {self._obstacle}"
             )
         self._reset_rehearsal()
+        if redirection := sys.modules.get("bleepstore_testing.server.redirection"):
+            redirection.forget_cached()
         if initial:
             self._request("GET", "", {_INITIAL_STATE: ""})
             self._kept.clear()
