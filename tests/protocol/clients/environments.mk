@@ -6,7 +6,7 @@ CLIENTS := .tools/clients
 PYTHON_CLIENT_SETS := $(patsubst tests/protocol/clients/requirements/%.txt,%,$(wildcard tests/protocol/clients/requirements/*.txt))
 CLIENT_SETS := $(PYTHON_CLIENT_SETS)
 # The tests of the level ci use only these.
-CI_CLIENT_SETS := boto programs docker-registry
+CI_CLIENT_SETS := boto data-stack data-stack-old programs docker-registry
 
 $(CLIENTS)/%/.installed: tests/protocol/clients/requirements/%.txt | $(BIN)/uv
 	$(call python_environment,$(@D),-r $<)
