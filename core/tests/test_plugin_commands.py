@@ -93,7 +93,7 @@ BROKEN = [
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        "needs version 9.0 of the plugin API, but this release provides 2.8",
+        "needs version 9.0 of the plugin API, but this release provides 2.9",
     ),
     (
         "misspelt",
@@ -142,7 +142,7 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     assert done.returncode == code
     assert text in done.stdout
     reason = (
-        "needs version 9.0 of the plugin API, but this release provides 2.8; continuing without this plugin"
+        "needs version 9.0 of the plugin API, but this release provides 2.9; continuing without this plugin"
     )
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 

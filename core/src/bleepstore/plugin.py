@@ -29,7 +29,7 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
 
 PROJECT = "bleepstore"
-API_VERSION = (2, 8)
+API_VERSION = (2, 9)
 """Version of the published modules. Set ``requires_api`` of a plugin to the version it was written for."""
 OLDEST_API_VERSION = (1, 0)
 """Oldest ``requires_api`` that the server accepts. The newest is :data:`API_VERSION`."""

@@ -188,9 +188,9 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
 @pytest.mark.parametrize(
     ("requires_api", "reason"),
     [
-        ("(3, 0)", "needs version 3.0 of the plugin API, but this release provides 2.8"),
-        ("(0, 9)", "needs version 0.9 of the plugin API, but this release provides 2.8"),
-        ("(2, 9)", "needs version 2.9 of the plugin API, but this release provides 2.8"),
+        ("(3, 0)", "needs version 3.0 of the plugin API, but this release provides 2.9"),
+        ("(0, 9)", "needs version 0.9 of the plugin API, but this release provides 2.9"),
+        ("(2, 10)", "needs version 2.10 of the plugin API, but this release provides 2.9"),
         ("None", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
         ("'1.0'", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
     ],
