@@ -1621,10 +1621,71 @@ paths:
           $ref: "#/components/responses/NotForTests"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/roles:
+    post:
+      operationId: CreateTestRole
+      summary: Apply policies to the requests of the root account. Without policies, record their permissions.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewTestRole"
+      responses:
+        "200":
+          description: The role.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TestRole"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/roles/{id}:
+    get:
+      operationId: GetTestRole
+      summary: The refusals or the recorded permissions of a role.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The id of the role.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The role.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TestRole"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: DeleteTestRole
+      summary: Remove a role. Requests that are running keep it.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The id of the role.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The role in its last state.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TestRole"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/rehearsal/reset:
     post:
       operationId: ResetRehearsal
-      summary: Remove all faults and holds, and empty the request log. Buckets do not change.
+      summary: Remove all faults, holds and test roles, and empty the request log. Buckets do not change.
       responses:
         "200":
           description: The removed faults with their last counts.
@@ -3153,6 +3214,58 @@ components:
         position:
           type: integer
           description: The position of the request log when the fault was created.
+    NewTestRole:
+      type: object
+      additionalProperties: false
+      properties:
+        policies:
+          type: array
+          minItems: 1
+          description: The identity policies of the role. Together they count as one policy.
+          items:
+            type: object
+            required: [name, document]
+            additionalProperties: false
+            properties:
+              name: {type: string, description: The name in errors and explanations.}
+              document: {type: object, description: The policy as IAM accepts it.}
+        context:
+          type: [object, "null"]
+          description: >-
+            The values of condition keys that only production has. A value is a string, a number, a boolean, a
+            list of these, or null for a key that requests do not have. It requires policies.
+    TestRole:
+      type: object
+      required: [id, refusals, permissions, dropped]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        refusals:
+          type: array
+          description: Each different 403 while the policies of this role applied, the oldest first.
+          items:
+            type: object
+            required: [explanation, count]
+            additionalProperties: false
+            properties:
+              explanation: {type: string, description: Its words can change in any release.}
+              count: {type: integer}
+        permissions:
+          type: array
+          description: The permissions that a role without policies has recorded, in no particular order.
+          items:
+            type: object
+            required: [action, bucket, folder]
+            additionalProperties: false
+            properties:
+              action: {type: string, examples: ["s3:GetObject"]}
+              bucket: {type: [string, "null"], description: It is null if the action is not about a bucket.}
+              folder:
+                type: [string, "null"]
+                description: The key up to its last slash. It is null if the action is not about an object.
+        dropped:
+          type: integer
+          description: How often a refusal or a permission was not kept because its list was full.
     Leniency:
       type: object
       required: [lenient]

@@ -39,6 +39,15 @@ FIXED_LIMITS = {
     "presigned URL expiration (Signature Version 4), in seconds": ("bleepstore.auth.signatures.sigv4.WEEK"),
     "recorded requests": "bleepstore_testing.rehearsal.request_log.CAPACITY",
     "faults and holds": "bleepstore_testing.rehearsal.faults.fault_calls.MAX_FAULTS",
+    "open `policy()` and `permissions()` blocks": "bleepstore_testing.rehearsal.roles.role_calls.MAX_ROLES",
+    "bytes in the policies of one `policy()` block": "bleepstore_testing.server.policy_files.MAX_BYTES",
+    "different refusals that one `policy()` block explains": (
+        "bleepstore_testing.rehearsal.roles.role_kinds.MAX_REFUSALS"
+    ),
+    "recorded permissions that keep their prefix": (
+        "bleepstore_testing.rehearsal.roles.role_kinds.MAX_FOLDERS"
+    ),
+    "recorded permissions": "bleepstore_testing.rehearsal.roles.role_kinds.MAX_PERMISSIONS",
     "fault delay, in seconds": ("bleepstore_testing.rehearsal.faults.fault_members.MAX_DELAY"),
     "access keys per user": "bleepstore.auth.iam_rules.MAX_ADDED_KEYS",
     "access keys per user with IAM CreateAccessKey": "bleepstore_iam.access_keys.MAX_ACCESS_KEYS",

@@ -165,6 +165,20 @@ def test_recipes_of_time_and_cold_storage_pass(tmp_path):
     assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
 
 
+def test_recipes_of_policies_pass(tmp_path):
+    write(tmp_path, "testing/policies.md")
+    (tmp_path / "test_cleanup.py").unlink()  # its test fails on purpose
+    assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
+
+
+def test_refused_test_prints_the_output_on_the_page(tmp_path):
+    write(tmp_path, "testing/policies.md")
+    output = run(tmp_path, *PYTEST, "test_cleanup.py", status=1)
+    section = section_of("testing/policies.md", "Find the cause of a 403")
+    (report,) = re.findall(r"^```text\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
+    assert shown(report, output), output
+
+
 def test_failed_tests_print_the_output_on_the_page(tmp_path):
     section = ("testing/faults.md", "Debug a failed test")
     (tmp_path / "test_mistakes.py").write_text(files(*section)["test_mistakes.py"])

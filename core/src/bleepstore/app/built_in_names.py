@@ -96,6 +96,9 @@ ADDED: dict[Version, dict[str, str]] = {
     (2, 8): {
         "plugin": "cleanup endpoints iam",
     },
+    (2, 9): {
+        "admin call": "CreateTestRole DeleteTestRole GetTestRole",
+    },
 }
 """The names that each version added, by kind. The version of a name is that of its first release.
 

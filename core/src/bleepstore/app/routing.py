@@ -19,6 +19,7 @@ from bleepstore.auth.users.iam_api import answer_iam
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AddressResolver, Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.http.address import MAX_HOST_LENGTH, WEBSITE_DOMAIN, Addressing, hostname
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.optional.parts import PARTS
 from bleepstore.s3.endpoints import WebsiteApi
 from bleepstore.s3.entry import OWN_PATH
@@ -209,10 +210,14 @@ class Routing:
         api = next(api for prefix, api in self._signed_apis.items() if x.raw_path.startswith(prefix))
         return api(x)
 
-    def _s3_control(self, x: Exchange) -> Awaitable[Reply]:
+    @cached_property
+    def _control_handler(self) -> Handler:
         from bleepstore.s3.control import S3Control
 
-        return S3Control(self._wrappers).answer(x)
+        return S3Control(self._wrappers, RehearsalHooks.of(self._services).intercept_control).answer
+
+    def _s3_control(self, x: Exchange) -> Awaitable[Reply]:
+        return self._control_handler(x)
 
     def _iam_and_sts(self, x: Exchange) -> Awaitable[Reply]:
         return self._s3(x, answer_iam)  # the pipeline adds the CORS headers

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple, Protocol
 
+from bleepstore.access import PolicyText
 from bleepstore.exchange import Exchange, ExchangeWrapper, Services
 from bleepstore.metadata import ObjectEntry, VersionEntry
 
@@ -33,6 +34,8 @@ class RehearsalHooks(NamedTuple):
     """Wraps each authenticated request to S3, IAM and STS before any record is loaded. Unlike an exchange
     wrapper, it gets requests that are denied or name a missing object. It gets a PostObject twice: the second
     time with the key and the signer of its form."""
+    intercept_control: ExchangeWrapper | None = None
+    """Wraps each authenticated request to S3 Control in the same way."""
     check_replaced_read: Callable[[Exchange], Awaitable[None]] | None = None
     """Gets a GET or a copy that starts again because its object was replaced. Raises S3Error."""
     optional_attributes: (
@@ -45,6 +48,13 @@ class RehearsalHooks(NamedTuple):
     @staticmethod
     def of(services: Services) -> RehearsalHooks:
         return services.shared.get(RehearsalHooks) or RehearsalHooks()
+
+
+class RehearsedPolicy(PolicyText):
+    """An entry of ``Identity.limits`` that a test server adds to one request. Its document is empty."""
+
+    compiled: Any
+    """The ``Policy`` that decides about the request."""
 
 
 class RegionalEndpoints:

@@ -11,7 +11,7 @@ The account number is ignored. The ARN of a bucket contains no account, and clie
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NoReturn
@@ -31,8 +31,11 @@ from bleepstore.s3.router import row as operation_row
 
 
 class S3Control(Service):
-    def __init__(self, wrappers: Sequence[ExchangeWrapper]) -> None:
+    def __init__(self, wrappers: Sequence[ExchangeWrapper], intercept: ExchangeWrapper | None = None) -> None:
         self._wrappers = wrappers
+        self._run: Callable[[ControlRow, Exchange], Awaitable[Reply]] = self._call
+        if intercept:  # a server for tests sees each request before its authorization
+            self._run = lambda row, x: intercept(x, partial(self._call, row))
 
     async def find(self, x: Exchange) -> Operation:
         """Find the operation of a path. Raises S3Error NotImplemented."""
@@ -41,7 +44,7 @@ class S3Control(Service):
             match = row.path.fullmatch(path)
             if match is not None and row.operation.method == x.method:
                 x.bucket_name = match.groupdict().get("bucket")
-                return replace(row.operation, handler=partial(self._call, row))
+                return replace(row.operation, handler=partial(self._run, row))
         raise S3Error("NotImplemented", f"BleepStore does not support {x.method} {path[:256]} of S3 Control.")
 
     def error(self, fault: Exception, x: Exchange) -> S3Error | None:

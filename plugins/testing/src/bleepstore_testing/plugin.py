@@ -52,11 +52,17 @@ class RehearsalPlugin(Feature):
                 LoggedEntry,  # other servers do not need these
             )
             from bleepstore_testing.rehearsal.request_log import RequestLog
+            from bleepstore_testing.rehearsal.roles.active_roles import ActiveRoles, with_roles
 
             services.shared[Services] = services
             services.shared[RequestLog] = RequestLog()
             inject = lazy("bleepstore_testing.rehearsal.faults.injection.inject")
-            hooks = hooks._replace(entry=LoggedEntry, intercept=inject)
+            services.shared[ActiveRoles] = ActiveRoles()
+            hooks = hooks._replace(
+                entry=LoggedEntry,
+                intercept=lambda x, handler: with_roles(x, lambda x: inject(x, handler)),
+                intercept_control=with_roles,
+            )
             if services.settings.server.lenient:
                 from bleepstore_testing.rehearsal.leniency import Leniency
                 from bleepstore_testing.rehearsal.lenient_signatures import accept_invented_signatures

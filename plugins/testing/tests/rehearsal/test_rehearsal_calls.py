@@ -127,8 +127,15 @@ def test_replies_have_form_of_schema(server: Server, openapi: Any) -> None:
     s3.put_bucket_lifecycle_configuration(Bucket="reports", LifecycleConfiguration={"Rules": [rule]})
     id = checked("CreateFault", operation="PutObject", delay=0.001)["id"]
     checked("CreateFault", key="unused/*", share=0.5)
+    recording = checked("CreateTestRole")["id"]
+    statement = {"Effect": "Allow", "Action": "s3:Put*", "Resource": "*"}
+    role = checked("CreateTestRole", policies=[{"name": "writer", "document": {"Statement": statement}}])[
+        "id"
+    ]
     s3.put_object(Bucket="reports", Key="old")
     s3.delete_objects(Bucket="reports", Delete={"Objects": [{"Key": "other"}]})
+    assert checked("GetTestRole", recording)["permissions"]
+    assert checked("DeleteTestRole", role)["refusals"]
     httpx.patch(server.endpoint)
     assert checked("AgeBucket", days=3)["done"]
     assert checked("SetLeniency", lenient=True)["lenient"]

@@ -119,6 +119,8 @@ TopLocksInfo UpdatePolicyAssociation UpdateServiceAccount
 _OWN_IAM = """
 AddAccessKey ChangeAccessKey DisableGroup DisableUser EnableGroup EnableUser PurgeGroup PurgeUser
 """
+_OWN_S3 = "CreateSession GetBucketDefaultStorageClass GetIncompleteUpload PutBucketDefaultStorageClass"
+"""Names in ``BUCKET_POLICY_NAMES`` that are not actions of AWS's service ``s3``."""
 _OWN_ADMIN = """
 AbortUpload AcknowledgeLosses AgeBucket ChangeAnyJob CheckMoveFiles CheckReplication ConfirmClock
 CountOutdatedVersions CreateFault DeleteFault DeleteKeepDeleted ExplainExpiration GetBucket GetConfiguration
@@ -128,6 +130,7 @@ ListInventories ListMatchingObjects ListObjectsAt ListOwnFolders ListRecordedReq
 ListReplicationTargets ListRequests ListSortedObjects ListTasks ListUploads ListWebsiteHosts ReleaseFault
 RepairReplication ResetRehearsal RestoreSnapshot RunAnalytics RunInventory SetAccountQuota SetBucketQuota
 SetKeepDeleted SetLeniency SetLogLevel TestAlerts TestEventTarget TraceRequests UndoChanges
+CreateTestRole DeleteTestRole GetTestRole
 """
 _OWN_BACKUPS = """
 CancelBackupFiles CopyFromBackup GetBackupFiles GetBackupRun ListBackups SearchBackups StartBackup
@@ -166,3 +169,10 @@ OF_OPERATIONS: Mapping[str, str] = {
     for operation in operations.split()
 }
 """Operations that authors mistake for actions, and the action that each needs."""
+
+
+def is_action_of_aws(action: str) -> bool:
+    """Whether AWS has this action of S3, IAM or STS."""
+    service, _, name = action.partition(":")
+    extensions = {"s3": _MINIO_S3 + _OWN_S3, "iam": _OWN_IAM, "sts": ""}.get(service)
+    return extensions is not None and name.lower() in NAMES[service] and name not in extensions.split()

@@ -53,6 +53,7 @@ class PolicyAuthorizer(Authorizer):
             and identity.account.acts_as(bucket.owner)
             and identity.user is None
             and identity.session is None
+            and not identity.limits  # on a test server, the account then stands for a role
         )
         if owner_manages_policy:
             # Not even a deny applies, or the owner could never repair a wrong policy.

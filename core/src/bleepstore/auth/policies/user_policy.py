@@ -45,6 +45,7 @@ from bleepstore.auth.policy_terms import ARN
 from bleepstore.dialects import Dialect
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
+from bleepstore.http.rehearsal_hooks import RehearsedPolicy
 from bleepstore.http.wildcards import Wildcard, wildcard
 
 SERVICES = frozenset({"*", "s3", "iam", "sts", "bleepstore"})
@@ -170,6 +171,9 @@ def _cached_policy(text: PolicyText, name: str, dialect: Dialect | None) -> Poli
     policy = _compiled.get(shared_key) or _compiled.get((shared_key, name))
     if policy is not None:
         return policy
+    if isinstance(text, RehearsedPolicy):  # after the cache, so that other requests do not pay for it
+        rehearsed: Policy = text.compiled
+        return rehearsed
 
     policy = read_user_policy(text.document, name, text.origin, dialect)
     name_variable = _USER_NAME if dialect is None else _ANY_VARIABLE

@@ -22,6 +22,7 @@ def _only_for_tests(spec: CallSpec) -> CallSpec:
 
 
 _FAULT_CALLS = "bleepstore_testing.rehearsal.faults.fault_calls"
+_ROLE_CALLS = "bleepstore_testing.rehearsal.roles.role_calls"
 _FAULT_MEMBERS = (
     *("operation", "bucket", "key", "user", "times", "skip", "share", "seed", "error", "message", "when"),
     *("disconnect", "truncate", "stall", "corrupt", "delay", "bandwidth", "page_size", "hold"),
@@ -55,6 +56,25 @@ _SPECS: tuple[CallSpec, ...] = (
         method="DELETE",
         path="/rehearsal/faults/{id}",
         handler=lazy(f"{_FAULT_CALLS}.delete_fault"),
+    ),
+    CallSpec(
+        name="CreateTestRole",
+        method="POST",
+        path="/rehearsal/roles",
+        handler=lazy(f"{_ROLE_CALLS}.create_role"),
+        optional=("policies", "context"),
+    ),
+    CallSpec(
+        name="GetTestRole",
+        method="GET",
+        path="/rehearsal/roles/{id}",
+        handler=lazy(f"{_ROLE_CALLS}.get_role"),
+    ),
+    CallSpec(
+        name="DeleteTestRole",
+        method="DELETE",
+        path="/rehearsal/roles/{id}",
+        handler=lazy(f"{_ROLE_CALLS}.delete_role"),
     ),
     CallSpec(
         name="ResetRehearsal",

@@ -16,6 +16,8 @@ from bleepstore_admin.request_log.access_log import user_name
 from bleepstore_admin.request_log.link_secrets import redacted
 from bleepstore_admin.tracing.details import headers_of, request_details
 
+from bleepstore_testing.rehearsal.roles.active_roles import role_refusal
+
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
 NO_REPLY = "The connection was closed without a reply."
@@ -108,7 +110,12 @@ def _cause(x: Exchange) -> tuple[str, str] | None:
 
     Unlike the recorder, this examines every refusal, so that a test always gets the same result.
     """
+    from bleepstore_admin.tracing.cause_text import Cause
     from bleepstore_admin.tracing.causes import cause_of
+
+    # The usual cause would describe a key of the root account, and suggest commands that ignore the role.
+    if x.error == "AccessDenied" and (refusal := role_refusal(x)):
+        return Cause.of(refusal)
 
     processes = x.services.shared.get(Processes)
     cause = cause_of(x, processes.hosts_of) if processes else cause_of(x)

@@ -1,17 +1,20 @@
-"""The methods of :class:`bleepstore.testing.Server` that fail, hold and list requests, and age buckets."""
+"""The methods of :class:`bleepstore.testing.Server` that need a server for tests, such as ``fail``."""
 
 from __future__ import annotations
 
 import contextlib
 import json
 import mmap
+import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from bleepstore_testing.server.faults import Fault, Hold
+from bleepstore_testing.server.permissions import Permissions
 from bleepstore_testing.server.recorded_requests import Request
+from bleepstore_testing.server.role_blocks import RoleBlocks
 
 SHOWN = 20
 """Maximum number of requests in the report of a failed test."""
@@ -23,6 +26,7 @@ RUNNING: list[Rehearsing] = []
 """The servers for tests of this process. ``pytest_plugin`` calls them before and after each test."""
 
 _F = TypeVar("_F", bound=Fault)
+_Policy: TypeAlias = str | os.PathLike[str] | Mapping[str, Any]
 
 
 class Rehearsing(ABC):
@@ -38,6 +42,7 @@ class Rehearsing(ABC):
         self._obstacle = obstacle
         self._faults: list[Fault] = []
         """Faults and holds since the end of the last test, including removed ones."""
+        self._roles = RoleBlocks(self._rehearse)
         self._start = 0
         """The position of the server's log after which :meth:`requests` begins."""
         self._start_of_report = 0
@@ -157,6 +162,37 @@ class Rehearsing(ABC):
         _check_json(duration)
         self._rehearse("POST", "buckets", bucket, "age", content=duration)
 
+    @contextlib.contextmanager
+    def policy(
+        self, document: _Policy | Sequence[_Policy], *, context: Mapping[str, Any] | None = None
+    ) -> Iterator[None]:
+        """Apply an IAM policy to all requests that would act as root, during a ``with`` block. Since API 2.9.
+
+        - document: the path of a JSON file, JSON text or a dict; or a list with all policies of a role.
+        - context: the values of condition keys in production, such as ``{"aws:SourceVpce": "vpce-1"}``.
+          ``None`` means that requests do not have the key.
+
+        The methods of this object stay unrestricted. An inner block replaces the policy until it ends.
+        Raises ValueError if the policy is invalid or needs more ``context``, and OSError for its file.
+        """
+        __tracebackhide__ = True
+        from bleepstore_testing.server.policy_files import read_policies  # few tests need it
+
+        if isinstance(context, Mapping):
+            context = dict(context)
+            _check_json(context)
+        with self._roles.block({"policies": read_policies(document), "context": context}):
+            yield
+
+    @contextlib.contextmanager
+    def permissions(self) -> Iterator[Permissions]:
+        """Record the permissions that root's requests need during a ``with`` block. Since API 2.9.
+
+        The ``policy()`` of the result returns them as an IAM policy, inside the block and after it.
+        """
+        with self._roles.block({}) as role:
+            yield Permissions(role)
+
     def _add(
         self,
         kind: type[_F],
@@ -214,20 +250,24 @@ class Rehearsing(ABC):
     def _end_rehearsal(self) -> None:
         if self in RUNNING:
             RUNNING.remove(self)
+        self._roles.abandon()
         self._counts = memoryview(bytes(COUNTS_SIZE)).cast("Q")  # closes the file
 
     def _begin_test(self, *, with_fixtures: bool) -> None:
         """Begin a new list of requests, before the fixtures of a test and again before its function."""
         self._start = self._counts[POSITION]
+        self._roles.begin_test()
         if with_fixtures:
             self._start_of_report = self._start
+            self._roles.forget_refusals()
 
     def _report(self) -> str:
-        """The last requests of the test and its fixtures. Empty if they have sent none."""
+        """The last requests of the test and its fixtures, and each 403 under a policy. Can be empty."""
         if self._counts[POSITION] == self._start_of_report:
             return ""
         try:
-            return "\n".join(self._last_requests(self._start_of_report, _WITH_DETAILS))
+            requests = self._last_requests(self._start_of_report, _WITH_DETAILS)
+            return "\n".join([*requests, *self._roles.report()])
         except Exception as error:  # the test may have killed the server, or replaced sockets
             return f"The requests cannot be listed: {error}"
 
@@ -236,10 +276,11 @@ class Rehearsing(ABC):
         for fault in tuple(self._faults):
             fault.remove()
         self._remove_other_faults()
-        self._begin_test(with_fixtures=False)
+        self._start = self._counts[POSITION]
 
     def _finish_faults(self) -> str:
-        """Remove and forget faults and holds. Returns the reasons for which they fail the test."""
+        """End faults, holds and policies with their test. Returns the reasons for which faults fail it."""
+        self._roles.end_test()
         complaints = []
         while self._faults:
             with contextlib.suppress(RuntimeError):  # the test may have killed the server
@@ -260,7 +301,8 @@ class Rehearsing(ABC):
         """Make a call of the admin API that needs a server for tests."""
         if self._obstacle:
             raise RuntimeError(
-                f"fail, hold, requests and age need a test server: remove the setting {self._obstacle}"
+                "policy, permissions, fail, hold, requests and age need a test server: remove the setting "
+                f"{self._obstacle}"
             )
         return self._admin(method, *path, content=content, **query)
 

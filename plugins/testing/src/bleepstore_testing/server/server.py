@@ -22,7 +22,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
 from bleepstore_testing.server._real_files import real_files
-from bleepstore_testing.server.rehearsing import Rehearsing, obstacle_in
+from bleepstore_testing.server.rehearsing import POSITION, Rehearsing, obstacle_in
 
 if TYPE_CHECKING:
     from bleepstore_testing.server.events import Events
@@ -266,6 +266,7 @@ class Server(Rehearsing):
         ``initial``: return to the state of a new server. This also removes users and the buckets of other
         accounts, and then applies the settings again. Raises RuntimeError if this is not a server for tests.
         The buckets of a served folder stay. Without ``initial``, so do those of :meth:`keep_bucket`.
+        A block of ``policy()`` or ``permissions()`` stays in effect.
         """
         if initial and self._obstacle:
             raise RuntimeError(
@@ -277,7 +278,7 @@ class Server(Rehearsing):
         if initial:
             self._request("GET", "", {_INITIAL_STATE: ""})
             self._kept.clear()
-            self._begin_test(with_fixtures=False)
+            self._start = self._counts[POSITION]
             return
         for name in () if self._serves_folder else re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
             if name not in self._kept:

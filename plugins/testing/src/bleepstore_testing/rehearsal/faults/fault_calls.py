@@ -10,6 +10,7 @@ from bleepstore.errors import CODES
 from bleepstore_testing.rehearsal.faults.active_faults import ActiveFault, ActiveFaults
 from bleepstore_testing.rehearsal.faults.fault_members import read_fault
 from bleepstore_testing.rehearsal.request_log import RequestLog
+from bleepstore_testing.rehearsal.roles.active_roles import ActiveRoles
 
 MAX_FAULTS = 100
 MAX_WAIT = 60
@@ -59,6 +60,7 @@ async def delete_fault(call: Call) -> Json:
 async def reset_rehearsal(call: Call) -> Json:
     faults = ActiveFaults.of(call.services)
     RequestLog.of(call.services).clear()
+    ActiveRoles.of(call.services).clear()
     return {"faults": [_shown(faults.remove(id)) for id in list(faults)]}
 
 
