@@ -239,6 +239,7 @@ def test_server_that_is_not_for_tests_refuses_and_names_the_setting():
 
 
 WITHOUT_RESET = {
+    "a reset inside policy() or permissions() keeps the block": "ActiveRoles",
     "initial_state resets it": "ActiveFaults BackgroundRunner FailingWork Processes RequestLog",
     "it comes from the settings and the plugins": (
         "AlertTest BackupTask Cleanup ControlRows DueWork Endpoints LocalBackend NewSinks OperationTable "

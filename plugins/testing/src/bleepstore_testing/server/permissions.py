@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
+from bleepstore.auth.policies.policy_variables import escaped
 from bleepstore.auth.policy_terms import ARN
 
 from bleepstore_testing.server.role_blocks import Role
@@ -51,8 +52,6 @@ class Permissions:
 
 
 def _resource(bucket: str | None, folder: str | None, depth: int) -> str:
-    from bleepstore.auth.policies.policy_variables import escaped  # each run of pytest imports this module
-
     if bucket is None:
         return "*"
     if folder is None:

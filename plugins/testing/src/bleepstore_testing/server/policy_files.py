@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
@@ -55,7 +54,9 @@ def _is_path(source: Any) -> bool:
 
 def _content(source: Any, name: str) -> bytes:
     if _is_path(source):
-        return Path(source).read_bytes()
+        # Path would stay fake if this module was first imported under pyfakefs.
+        with open(source, "rb") as file:  # noqa: PTH123
+            return file.read()
     if isinstance(source, bytes):
         return source
     if isinstance(source, str):

@@ -9,12 +9,13 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar
 
 from bleepstore_testing.server.faults import Fault, Hold
-from bleepstore_testing.server.permissions import Permissions
 from bleepstore_testing.server.recorded_requests import Request
-from bleepstore_testing.server.role_blocks import RoleBlocks
+
+if TYPE_CHECKING:
+    from bleepstore_testing.server.permissions import Permissions
 
 SHOWN = 20
 """Maximum number of requests in the report of a failed test."""
@@ -39,6 +40,8 @@ class Rehearsing(ABC):
 
     def __init__(self, obstacle: str) -> None:
         """Begin without faults. ``obstacle`` is the setting that rules out a server for tests, or ``""``."""
+        from bleepstore_testing.server.role_blocks import RoleBlocks  # each run of pytest imports this module
+
         self._obstacle = obstacle
         self._faults: list[Fault] = []
         """Faults and holds since the end of the last test, including removed ones."""
@@ -190,6 +193,8 @@ class Rehearsing(ABC):
 
         The ``policy()`` of the result returns them as an IAM policy, inside the block and after it.
         """
+        from bleepstore_testing.server.permissions import Permissions  # few tests need it
+
         with self._roles.block({}) as role:
             yield Permissions(role)
 
