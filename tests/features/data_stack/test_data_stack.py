@@ -110,6 +110,11 @@ def test_clients_and_caches_follow_the_mock(run_project, versions):
     run_project("check_clients.py", "check_duckdb.py", versions=versions, shell="keys")
 
 
+@pytest.mark.parametrize("versions", ["newest", pytest.param("older", marks=pytest.mark.full)])
+def test_libraries_run_under_a_policy(run_project, versions):
+    run_project("check_policies.py", versions=versions, shell="keys")
+
+
 def test_mock_aws_protects_credentials_and_other_services(run_project):
     run_project("check_protection.py", shell="company")
 

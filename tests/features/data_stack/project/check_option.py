@@ -2,6 +2,7 @@
 
 import boto3
 import jobs
+import moto
 import pytest
 from bleepstore.testing import mock_aws
 from pyarrow.fs import S3FileSystem
@@ -42,6 +43,13 @@ def test_clients_from_import_time_use_the_decorator():
 def test_job_uses_the_fixture(s3_server, s3_bucket, job):
     job(s3_bucket)
     assert s3_server.requests(["PutObject", "CompleteMultipartUpload"], status=200)
+
+
+@moto.mock_aws
+def test_moto_answers_other_services(s3_bucket):
+    assert boto3.client("sqs").create_queue(QueueName="jobs")["QueueUrl"]
+    jobs.with_smart_open(s3_bucket)
+    jobs.with_polars(s3_bucket)
 
 
 @pytest.mark.parametrize("attempt", range(2))

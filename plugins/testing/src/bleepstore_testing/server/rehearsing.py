@@ -6,6 +6,7 @@ import contextlib
 import json
 import mmap
 import os
+import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -184,6 +185,7 @@ class Rehearsing(ABC):
         if isinstance(context, Mapping):
             context = dict(context)
             _check_json(context)
+        _forget_cached()  # a cached listing would hide a missing permission
         with self._roles.block({"policies": read_policies(document), "context": context}):
             yield
 
@@ -195,6 +197,7 @@ class Rehearsing(ABC):
         """
         from bleepstore_testing.server.permissions import Permissions  # few tests need it
 
+        _forget_cached()  # a cached listing would hide a needed permission
         with self._roles.block({}) as role:
             yield Permissions(role)
 
@@ -265,6 +268,7 @@ class Rehearsing(ABC):
         if with_fixtures:
             self._start_of_report = self._start
             self._roles.forget_refusals()
+            _forget_cached()
 
     def _report(self) -> str:
         """The last requests of the test and its fixtures, and each 403 under a policy. Can be empty."""
@@ -281,6 +285,7 @@ class Rehearsing(ABC):
         for fault in tuple(self._faults):
             fault.remove()
         self._remove_other_faults()
+        _forget_cached()
         self._start = self._counts[POSITION]
 
     def _finish_faults(self) -> str:
@@ -320,6 +325,12 @@ class Rehearsing(ABC):
     @abstractmethod
     async def _await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
         """Send a GET to the admin API without blocking the event loop."""
+
+
+def _forget_cached() -> None:
+    """Empty the caches of the data libraries, if they are redirected."""
+    if redirection := sys.modules.get("bleepstore_testing.server.redirection"):
+        redirection.forget_cached()
 
 
 def _check_json(members: Mapping[str, Any]) -> None:

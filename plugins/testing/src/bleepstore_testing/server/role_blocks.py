@@ -83,7 +83,7 @@ class RoleBlocks:
             self._reported.append(role)
         try:
             yield role
-        except Exception as error:
+        except BaseException as error:  # pytest.fail and a panic of Rust are not an Exception
             if refusals := role.refusals():
                 error.add_note("\n".join([_TITLE, *refusals]))
             raise

@@ -185,10 +185,10 @@ class Server(Rehearsing):
         )
 
     def redirect(self) -> AbstractContextManager[None]:
-        """Send all S3 requests of botocore and aiobotocore to this server during a ``with`` block.
+        """Send the S3 requests of botocore and the data libraries to this server during a ``with`` block.
 
-        Unlike :meth:`environment`, it also applies to existing clients and to those with their own endpoint.
-        Raises RuntimeError for an unknown version of these libraries.
+        Unlike :meth:`environment`, it also applies to existing clients, and to those of botocore that have
+        their own endpoint. Raises RuntimeError for an unknown version of botocore.
         """
         from bleepstore_testing.server.redirection import redirected
 
@@ -273,8 +273,6 @@ class Server(Rehearsing):
                 f"reset(initial=True) needs a test server: remove the setting {self._obstacle}"
             )
         self._reset_rehearsal()
-        if redirection := sys.modules.get("bleepstore_testing.server.redirection"):
-            redirection.forget_cached()
         if initial:
             self._request("GET", "", {_INITIAL_STATE: ""})
             self._kept.clear()

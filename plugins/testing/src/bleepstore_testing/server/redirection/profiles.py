@@ -22,6 +22,8 @@ from bleepstore_testing.server.redirection.route import Route
 CONFIG = "AWS_CONFIG_FILE"
 CREDENTIALS = "AWS_SHARED_CREDENTIALS_FILE"
 _DEFAULT_FILES = {CONFIG: "~/.aws/config", CREDENTIALS: "~/.aws/credentials"}
+_KEY_OF_MOTO = "FOOBARKEY"
+"""moto's decorator puts it in the variables. A server that checks keys would refuse it."""
 _KEPT_SETTINGS = frozenset(
     (
         "region",
@@ -67,7 +69,7 @@ def default_region(route: Route) -> str:
 def _keys_in(get: GetVariable) -> Keys | None:
     access_key = get("aws_access_key_id")
     secret_key = get("aws_secret_access_key")
-    if not (access_key and secret_key):
+    if not (access_key and secret_key) or access_key == _KEY_OF_MOTO:
         return None
     return Keys(access_key, secret_key, get("aws_session_token") or None)
 
