@@ -113,15 +113,17 @@ def write_projects(place: Path, tests: int) -> dict[str, tuple[Path, dict[str, s
     ours = peer | {"PYTEST_PLUGINS": "bleepstore.pytest_plugin"}
     (packages,) = EMULATORS.glob("moto/lib/python*/site-packages")
     plain, moto_server = TESTS.format(tests=tests), MOTO.format(program=EMULATORS / "moto/bin/moto_server")
+    mock_aws = DECORATED.format(module="bleepstore.testing", decorator="mock_aws", tests=tests)
     mock_s3 = DECORATED.format(module="bleepstore.testing", decorator="mock_s3", tests=tests)
-    mock_aws = DECORATED.format(module="moto", decorator="mock_aws", tests=tests)
+    moto = DECORATED.format(module="moto", decorator="mock_aws", tests=tests)
     projects = {}
     for number, (name, text, variables) in enumerate(
         (
             ("BleepStore's fixtures", plain, ours),
+            ("BleepStore's `mock_aws`", mock_aws, ours),
             ("BleepStore's `mock_s3`", mock_s3, ours),
             ("moto's server", moto_server + plain, peer),
-            ("moto's `mock_aws`", mock_aws, peer | {"PYTHONPATH": str(packages)}),
+            ("moto's `mock_aws`", moto, peer | {"PYTHONPATH": str(packages)}),
         )
     ):
         folder = place / str(number)

@@ -92,6 +92,7 @@ def test_tests_pass_after_the_move(tmp_path):
 def test_tests_passed_with_localstack(tmp_path):
     """Which BleepStore stands for."""
     write(tmp_path, *MOVED_TESTS, "From LocalStack")
+    (tmp_path / "pytest.ini").unlink()
     fixtures = tmp_path / "conftest.py"
     with Server() as server:
         fixtures.write_text(fixtures.read_text().replace("http://localhost:4566", server.endpoint))
@@ -100,6 +101,7 @@ def test_tests_passed_with_localstack(tmp_path):
 
 def test_tests_passed_with_minio(tmp_path):
     write(tmp_path, *MOVED_TESTS, "From MinIO")
+    (tmp_path / "pytest.ini").unlink()
     (tmp_path / "testcontainers").mkdir()
     (tmp_path / "testcontainers" / "minio.py").write_text(CONTAINER)
     assert "1 passed" in run(tmp_path, *PYTEST)
@@ -144,6 +146,18 @@ def test_example_of_django_passes_with_its_runner(tmp_path):
     )
 
 
+@pytest.mark.system
+@pytest.mark.ci
+def test_examples_with_data_libraries_pass(tmp_path):
+    write(tmp_path, "../README.md", "An S3 server for tests")
+    write(tmp_path, "testing/libraries.md")
+    environment = ROOT / ".tools/clients/data-stack"
+    variables = packages_of(environment) | {"HOME": str(tmp_path)}
+    (httpfs,) = environment.rglob("httpfs.duckdb_extension")
+    run(tmp_path, "-c", f"import duckdb; duckdb.sql(\"INSTALL '{httpfs}'\")", **variables)
+    assert "2 passed" in run(tmp_path, *PYTEST, **variables)
+
+
 def test_server_is_where_localstack_was(tmp_path):
     script = files("testing/moving-tests.md", "From LocalStack")["serve.sh"]
     assert "--port 4566" in script
@@ -154,7 +168,7 @@ def test_server_is_where_localstack_was(tmp_path):
 
 
 def test_recipes_of_faults_holds_and_requests_pass(tmp_path):
-    write(tmp_path, "../README.md", "An S3 server for tests")
+    (tmp_path / "pytest.ini").write_text(files("testing/README.md")["pytest.ini"])
     write(tmp_path, "testing/faults.md")
     (tmp_path / "test_mistakes.py").unlink()  # its tests fail on purpose
     assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
@@ -166,6 +180,7 @@ def test_recipes_of_time_and_cold_storage_pass(tmp_path):
 
 
 def test_recipes_of_policies_pass(tmp_path):
+    (tmp_path / "pytest.ini").write_text(files("testing/README.md")["pytest.ini"])
     write(tmp_path, "testing/policies.md")
     (tmp_path / "test_cleanup.py").unlink()  # its test fails on purpose
     assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
