@@ -137,5 +137,7 @@ def test_child_of_multiprocessing_is_redirected_and_protected(method):
 @mock_aws(strict=True)
 def test_other_child_process_is_redirected_by_variables(job):
     mock_aws.create_bucket("lake")
-    subprocess.run([sys.executable, "-c", f"import jobs; jobs.{job}('lake')"], check=True)
+    # PyArrow's threads sometimes abort a Python that exits right after it has read a Delta table.
+    program = f"import jobs, os; jobs.{job}('lake'); os._exit(0)"
+    subprocess.run([sys.executable, "-c", program], check=True)
     assert mock_aws.requests("PutObject")
