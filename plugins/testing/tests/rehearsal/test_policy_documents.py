@@ -76,7 +76,7 @@ def test_file_from_windows_is_read(server, s3, tmp_path, encoding, as_path):
         (json.dumps(policy(allow("s3:*"), allow("s3:*", "${bucket_arn}/*"))), "statement 2: ${bucket_arn}"),
         (json.dumps(policy(allow("s3:*", "arn:${AWS::Partition}:s3:::a"))), "placeholder"),
         (json.dumps(policy(allow("s3:*", "arn:aws:s3:::${self:custom.bucket}"))), "self:custom.bucket"),
-        (json.dumps(policy(allow("s3:*", {"Fn::Sub": "a"}))), "invalid resource"),
+        (json.dumps(policy(allow("s3:*", {"Fn::Sub": "a"}))), "from a template"),
         (json.dumps(policy(allow("s3:*", "arn:aws:s3:::a/${s3:prefix}"))), "depends on the request"),
         (json.dumps({"Statement": allow("s3:*", "arn:aws:s3:::${aws:userid}")}), "2012-10-17"),
         (json.dumps(policy(allow("s3:*", Condition=[]))), "Condition must"),
@@ -212,3 +212,18 @@ def test_requests_count_as_https_on_a_strict_server():
 )
 def test_bad_context_is_refused(server, context, cause):
     assert cause in error_of(server, LISTER, context=context)
+
+
+@pytest.mark.parametrize(
+    "resource",
+    [
+        "arn:aws:s3:::{{ bucket }}/*",
+        "arn:aws:s3:::<bucket>/*",
+        "arn:aws:s3:::app-$STAGE/*",
+        "arn:aws:s3:::{bucket}/*",
+        {"Fn::Sub": "arn:aws:s3:::${Bucket}/*"},
+    ],
+)
+def test_placeholder_for_a_bucket_is_refused(server, resource):
+    with pytest.raises(ValueError, match="placeholder"), server.policy(policy(allow("s3:*", resource))):
+        pytest.fail("the block ran")

@@ -190,3 +190,9 @@ def test_open_block_does_not_reach_the_next_test(output):
 def test_only_a_fixture_with_a_wider_scope_is_an_error(output):
     assert "ERROR test_project.py::TestWideFixture::test_second" in output
     assert "2 failed, 4 passed, 1 error" in output
+
+
+def test_note_names_the_prefix_of_a_refused_listing(server, s3):
+    with pytest.raises(s3.exceptions.ClientError) as raised, server.policy(READ_ONLY):
+        s3.list_objects_v2(Bucket="data", Prefix="raw/")
+    assert "prefix 'raw/'" in raised.value.__notes__[0]

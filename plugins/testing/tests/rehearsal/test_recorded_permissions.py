@@ -7,6 +7,7 @@ import httpx
 import pytest
 from bleepstore_testing.rehearsal.roles import role_kinds
 from bleepstore_testing.rehearsal.roles.role_kinds import Needed, RecordingRole, RestrictedRole
+from botocore.handlers import validate_bucket_name
 
 from plugins.testing.tests.rehearsal import role_server
 from plugins.testing.tests.rehearsal.role_server import (
@@ -253,3 +254,24 @@ def test_full_list_of_refusals_only_counts():
         role.note_refusal(str(number))
     assert len(role.refusals) == role_kinds.MAX_REFUSALS
     assert role.dropped == 3
+
+
+def test_invalid_bucket_name_is_not_recorded(server):
+    s3 = client(server, parameter_validation=False)
+    s3.meta.events.unregister("before-parameter-build.s3", validate_bucket_name)
+    with server.permissions() as used:
+        status(s3.head_bucket, Bucket="$unlikely$")
+        s3.head_bucket(Bucket="data")
+    assert used.policy() == policy(allow(["s3:ListBucket"], [ARN + "data"]))
+
+
+@pytest.mark.parametrize(
+    ("method", "action"), [("put_object", "s3:PutObject"), ("delete_object", "s3:DeleteObject")]
+)
+def test_condition_on_an_etag_needs_get_object(server, s3, method, action):
+    etag = s3.put_object(Bucket="data", Key="a")["ETag"]
+    with server.policy(policy(allow(action))):
+        assert status(getattr(s3, method), Bucket="data", Key="a", IfMatch=etag) == 403
+    with server.permissions() as used:
+        getattr(s3, method)(Bucket="data", Key="a", IfMatch=etag)
+    assert used.policy() == policy(allow(sorted([action, "s3:GetObject"]), [ARN + "data/*"]))

@@ -33,6 +33,7 @@ from bleepstore_testing.rehearsal.roles.role_kinds import RestrictedRole
 VERSION = "2012-10-17"
 _SERVICES = frozenset({"*", "s3", "iam", "sts"})
 _OF_OTHER_SERVICE = re.compile(r"arn:[^:]*:(?!s3:)[a-z0-9-]+:")
+_WITH_PLACEHOLDER = re.compile(r"arn:[^:]*:s3:::[^/<{$%]*(?:<|\{\{|\$\w|%\(|\{\w)")
 _PARTITION = re.compile(r"\Aarn:aws-[a-z-]+:")
 _ANY_KEY = "test:key"
 """The kernel accepts this key with every operator, as it would a key of another service."""
@@ -112,6 +113,8 @@ def _read_statement(context: PolicyContext, version: Any, item: dict[str, Any]) 
             raise malformed(f'a policy with variables must have "Version": "{VERSION}"')
         return text
 
+    for name in resource_names if is_required else ():
+        _refuse_placeholders(item[name])
     resources = {name: _in_standard_partition(expanded(item[name])) for name in resource_names}
     conditions: list[Condition] = []
     for operator, key, values in _conditions_of(item):
@@ -135,6 +138,15 @@ def _can_apply_to_s3(statement: Statement, services: set[str], item: dict[str, A
         has_action = not services.isdisjoint({"*", "s3"})
     resources = _listed(item.get("Resource", "*"))
     return has_action and not all(_OF_OTHER_SERVICE.match(str(resource)) for resource in resources)
+
+
+def _refuse_placeholders(resources: Any) -> None:
+    """A placeholder for a bucket would match nothing, and a deny with it would have no effect."""
+    for resource in _listed(resources):
+        if isinstance(resource, dict) or _WITH_PLACEHOLDER.match(str(resource)):
+            raise malformed(
+                f"the resource {resource} is from a template: replace the placeholder with its value"
+            )
 
 
 def _in_standard_partition(resources: Any) -> list[Any]:

@@ -10,10 +10,12 @@ from dataclasses import dataclass, field
 
 from bleepstore.access import Decision
 from bleepstore.auth.policies.actions import OF_VERSIONS
+from bleepstore.auth.policies.condition_keys import value_of
 from bleepstore.auth.policies.policy_language import Policy
 from bleepstore.auth.policies.required_actions import OF_BUCKET_TAGS
 from bleepstore.auth.policy_terms import ARN, NO_LISTING
 from bleepstore.exchange import Access, Operation
+from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.authorization import MAY_LIST
 
 from bleepstore_testing.rehearsal.roles.role_kinds import Needed, RecordingRole, RestrictedRole
@@ -57,6 +59,9 @@ class RequestPolicy(Policy):
 
         needed = list(needed)
         related = list(related)
+        if _compares_etag(access):
+            needed.append("s3:GetObject")
+
         # Once the result is known, further questions come from the request log, which looks for a cause.
         x = access.exchange
         is_running = not x.error and not hasattr(x, "deletions")
@@ -73,6 +78,8 @@ class RequestPolicy(Policy):
         return decision
 
     def record(self, actions: Iterable[str], bucket: str | None, key: str | None) -> None:
+        if bucket is not None and not is_bucket_name(bucket):
+            return  # PyArrow asks for such a bucket, to see how the server answers
         folder = None if key is None else key[: key.rfind("/") + 1]
         for action in actions:
             for role in self.recordings:
@@ -99,6 +106,15 @@ class RequestPolicy(Policy):
         elif resource is not None and resource.startswith(ARN):
             bucket = resource.removeprefix(ARN) or None
         self.record(actions, bucket, access.key)
+
+
+def _compares_etag(access: Access) -> bool:
+    """Whether a write or a delete depends on an ETag. AWS then also requires the permission to read.
+
+    Authorities: https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html and
+    https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-delete-enforce.html
+    """
+    return access.key is not None and value_of("s3:if-match", access) not in (None, "*")
 
 
 def _explanation(

@@ -122,5 +122,11 @@ def _note_refused_keys(x: Exchange, role: RestrictedRole) -> None:
 def _line(x: Exchange, key: str | None, reason: str) -> str:
     target = "/".join(filter(None, (x.bucket_name, key)))
     user = x.identity.user
-    parts = (x.operation.name, target, None if user is None else f"by {user.name}")
+    prefix = x.query.get("prefix")
+    parts = (
+        x.operation.name,
+        target,
+        prefix and f"prefix {prefix!r}",
+        None if user is None else f"by {user.name}",
+    )
     return f"{' '.join(filter(None, parts))}: {reason}"
