@@ -107,7 +107,7 @@ def test_libraries_use_mock_s3(run_project, versions, shell):
 
 @pytest.mark.parametrize("versions", VERSIONS)
 def test_clients_and_caches_follow_the_mock(run_project, versions):
-    run_project("check_clients.py", "check_duckdb.py", versions=versions, shell="keys")
+    run_project("check_clients.py", "check_duckdb.py", "check_test_tools.py", versions=versions, shell="keys")
 
 
 @pytest.mark.parametrize("versions", ["newest", pytest.param("older", marks=pytest.mark.full)])

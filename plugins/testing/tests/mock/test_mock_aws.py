@@ -1,9 +1,10 @@
 """``mock_aws`` with boto3 alone. ``tests/features/data_stack`` has the other libraries, without a network."""
 
 import os
+import subprocess
 import sys
 from types import ModuleType
-from unittest.mock import MagicMock
+from unittest.mock import MagicMock, patch
 
 import boto3
 import pytest
@@ -113,3 +114,56 @@ def test_mock_has_policy_and_permissions():
         client.list_buckets()
     with mock_aws.policy(used.policy()), pytest.raises(client.exceptions.ClientError, match="AccessDenied"):
         client.create_bucket(Bucket="reports")
+
+
+def test_cleared_variables_do_not_reveal_the_keys_of_a_profile(tmp_path, monkeypatch):
+    (tmp_path / ".aws").mkdir()
+    (tmp_path / ".aws" / "credentials").write_text(
+        "[default]\naws_access_key_id=AKIAREAL\naws_secret_access_key=x"
+    )
+    monkeypatch.setenv("HOME", str(tmp_path))
+    with mock_aws(), patch.dict(os.environ, {"HOME": str(tmp_path)}, clear=True):
+        assert boto3.Session().get_credentials().access_key == "test"
+
+
+PROJECT = """
+import os
+import boto3
+from bleepstore.testing import mock_aws
+
+@mock_aws
+def test_sets_keys(monkeypatch):
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "testing")
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "testing")
+    monkeypatch.delenv("AWS_CONFIG_FILE")
+
+def test_has_the_shell_again():
+    assert os.environ["AWS_ACCESS_KEY_ID"] == "AKIAREAL"
+    assert os.environ["AWS_SESSION_TOKEN"] == "real-token"
+    assert "AWS_CONFIG_FILE" not in os.environ
+
+@mock_aws
+def test_mixes_mock_and_fixture(s3_bucket):
+    boto3.client("s3").head_bucket(Bucket=s3_bucket)
+"""
+
+
+@pytest.fixture(scope="module")
+def output(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("project")
+    (folder / "test_project.py").write_text(PROJECT)
+    shell = {
+        "AWS_ACCESS_KEY_ID": "AKIAREAL",
+        "AWS_SESSION_TOKEN": "real-token",
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+    }
+    command = [sys.executable, "-m", "pytest", "-p", "bleepstore.pytest_plugin", "--tb=short", "-rA"]
+    return subprocess.run(command, cwd=folder, env=os.environ | shell, capture_output=True, text=True).stdout
+
+
+def test_monkeypatch_inside_the_mock_leaves_no_variable_behind(output):
+    assert "PASSED test_project.py::test_has_the_shell_again" in output
+
+
+def test_report_explains_that_s3_bucket_is_on_another_server(output):
+    assert "bleepstore_mock_aws = true" in output

@@ -1,6 +1,8 @@
 """Clients that exist already or have their own settings, and the caches of the libraries."""
 
+import os
 import pickle
+from unittest.mock import patch
 
 import boto3
 import deltalake
@@ -223,6 +225,7 @@ def test_anonymous_clients_stay_anonymous():
 @MOCKS
 @pytest.mark.parametrize("job", [jobs.with_s3fs, jobs.with_polars, jobs.with_pyarrow, jobs.with_obstore])
 def test_keys_of_a_user_in_the_variables_are_kept(monkeypatch, mock, job):
+    s3fs.S3FileSystem.clear_instance_cache()  # of the other tests that use no mock
     with mock() as server, monkeypatch.context() as patch:
         server.create_bucket("lake")
         iam = boto3.client("iam", "us-east-1", endpoint_url=server.endpoint)
@@ -234,6 +237,10 @@ def test_keys_of_a_user_in_the_variables_are_kept(monkeypatch, mock, job):
         with pytest.raises(BaseException):  # noqa: B017 - each library has its own error
             job("lake")
         assert server.requests(user="anna", status=403)
+
+    with mock() as server:
+        server.create_bucket("lake")
+        job("lake")
 
 
 @pytest.mark.parametrize(
@@ -260,3 +267,15 @@ def test_polars_scans_no_cached_file_of_an_earlier_test(mock):
             server.create_bucket("lake")
             boto3.client("s3").put_object(Bucket="lake", Key="scanned.csv", Body=f"total\n{total}\n")
             assert polars.scan_csv("s3://lake/scanned.csv").collect()["total"].to_list() == [total]
+
+
+@MOCKS
+def test_s3fs_that_first_connects_in_the_mock_reaches_production_afterwards(production, mock):
+    files = s3fs.S3FileSystem(key="own", secret="own")
+    with mock() as server:
+        server.create_bucket("lake")
+        assert s3fs.S3FileSystem(key="own", secret="own") is files
+        files.pipe("lake/may.csv", b"a,b")
+    with production.environment(), patch.dict(os.environ, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS="false"):
+        files.pipe("lake/june.csv", b"a,b")
+    assert keys_in(production) == {"june.csv"}

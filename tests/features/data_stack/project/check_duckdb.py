@@ -22,7 +22,7 @@ def has_orders(server):
 def secret_for(server, extra=""):
     host = server.endpoint.removeprefix("http://")
     options = f"KEY_ID 'a', SECRET 'b', ENDPOINT '{host}', URL_STYLE 'path', USE_SSL false"
-    return f"CREATE SECRET own (TYPE s3, {options}{extra})"
+    return f'CREATE SECRET "01_own" (TYPE s3, {options}{extra})'
 
 
 def test_earlier_connection_is_redirected_and_restored(production):
@@ -143,3 +143,31 @@ def test_keys_of_the_shell_return_to_the_settings():
         connection = duckdb.connect()
         connection.execute("SELECT 1")
     assert connection.sql("SELECT current_setting('s3_access_key_id')").fetchall() == [("AKIAREAL",)]
+
+
+def test_relation_from_before_the_mock_is_redirected(production):
+    connection = duckdb.connect()
+    connection.execute(secret_for(production))
+    relation = connection.sql("SELECT 42")
+    with mock_aws() as server:
+        server.create_bucket("lake")
+        relation.write_parquet("s3://lake/orders.parquet")
+        assert has_orders(server)
+    assert production.requests() == []
+    assert connection.sql("SELECT view_name FROM duckdb_views() WHERE NOT internal").fetchall() == []
+
+
+def test_transaction_from_before_the_mock_is_refused(production):
+    connection = duckdb.connect()
+    connection.execute(secret_for(production))
+    connection.execute("BEGIN; FROM duckdb_secrets()").fetchall()
+    with mock_aws(), pytest.raises(RuntimeError, match="refused a DuckDB query"):
+        connection.execute(COPY)
+    assert production.requests() == []
+
+
+def test_deleted_connection_releases_its_file(server, tmp_path):
+    connection = duckdb.connect(tmp_path / "shop.db")
+    connection.execute("CREATE TABLE orders AS SELECT 42")
+    del connection
+    assert duckdb.connect(tmp_path / "shop.db", read_only=True).table("orders").fetchall() == [(42,)]

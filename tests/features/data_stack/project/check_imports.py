@@ -33,7 +33,7 @@ def patches():
 
 def is_patch(value):
     if isinstance(value, type):
-        return "bleepstore" in str(value.__module__)
+        return "bleepstore" in type(value).__module__
     function = value.fget if isinstance(value, property) else value
     function = function.__func__ if isinstance(function, classmethod | staticmethod) else function
     return type(function) is type(is_patch) and "bleepstore" in function.__code__.co_filename

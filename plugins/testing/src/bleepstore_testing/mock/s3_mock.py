@@ -134,7 +134,10 @@ class MockS3:
         if name not in _OF_SERVER:
             raise AttributeError(f"{mock} has no attribute {name!r}")
         if (server := MOCK_SERVER.current) is None:
-            raise RuntimeError(f"{mock}.{name} needs an active mock: use it inside @{mock} or with {mock}()")
+            raise RuntimeError(
+                f"{mock}.{name} needs an active mock: use it inside @{mock} or with {mock}(). "
+                f"With the pytest fixtures, use s3_server.{name}"
+            )
         return getattr(server, name)
 
 

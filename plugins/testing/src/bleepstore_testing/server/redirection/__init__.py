@@ -15,15 +15,12 @@ from importlib import import_module
 from multiprocessing import spawn
 from threading import RLock
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from bleepstore_testing.server.redirection.import_watcher import ImportWatcher
 from bleepstore_testing.server.redirection.patches import Patches
 from bleepstore_testing.server.redirection.route import CURRENT, Protection, Route
-from bleepstore_testing.server.redirection.variables import Variables
-
-if TYPE_CHECKING:
-    from bleepstore_testing.server.server import Server
+from bleepstore_testing.server.redirection.variables import VARIABLES
 
 _PATCHERS = {
     "aiobotocore.session": "botocore_patches.patch_aiobotocore",
@@ -38,6 +35,14 @@ _PATCHERS = {
 """The function that patches a module, as soon as the test has imported it."""
 
 
+class _Server(Protocol):
+    endpoint: str
+    access_key: str
+    secret_key: str
+    region: str
+    _folder: str
+
+
 class _Redirections:
     """The active redirections. They may end in any order.
 
@@ -48,7 +53,6 @@ class _Redirections:
         self._lock = RLock()
         self._routes: dict[object, Route] = {}
         self._patches = Patches()
-        self._variables = Variables()
         self._patched: set[ModuleType] = set()
 
     @contextmanager
@@ -67,6 +71,12 @@ class _Redirections:
                 else:
                     self._restore()
 
+    def for_ever(self, route: Route) -> None:
+        """Redirect the clients of a child of ``multiprocessing`` until it ends."""
+        with self._lock:
+            self._routes[object()] = route
+            self._follow_newest()
+
     def forget_cached(self) -> None:
         """Empty the caches of the libraries, because another test begins or the server was reset."""
         with self._lock:
@@ -77,7 +87,7 @@ class _Redirections:
         protections = [route.protection for route in routes if route.protection is not None]
         is_first = CURRENT.route is None
         CURRENT.route = replace(routes[-1], protection=protections[-1] if protections else None)
-        self._variables.follow(CURRENT.route)
+        VARIABLES.follow(CURRENT.route)
         if is_first:
             self._patch_process()
         for name in _PATCHERS:
@@ -96,7 +106,7 @@ class _Redirections:
     def _imported(self, name: str) -> None:
         with self._lock:
             if CURRENT.route is not None:
-                self._variables.follow(CURRENT.route)
+                VARIABLES.follow(CURRENT.route)
                 self._patch_library(name)
 
     def _patch_library(self, name: str) -> None:
@@ -105,6 +115,8 @@ class _Redirections:
         is_library = type(module) is ModuleType and module.__spec__ is not None
         if module is None or not is_library or module in self._patched:
             return
+        if name == "duckdb" and not CURRENT.protected:
+            return  # its secret would override those of the test
         patcher, _, function = _PATCHERS[name].partition(".")
         getattr(import_module(f"{__name__}.{patcher}"), function)(self._patches, module)
         self._patched.add(module)
@@ -114,7 +126,7 @@ class _Redirections:
 
         A child of a fork server, the default since Python 3.14, inherits that server's old variables.
         """
-        source = self._variables.as_source()
+        source = VARIABLES.as_source()
         route = CURRENT.route
         if route is not None and route.protection is not None:
             # `sys.path` is set later, and may be needed to find this package.
@@ -124,7 +136,7 @@ class _Redirections:
 
     def _restore(self) -> None:
         CURRENT.route = None
-        self._variables.restore()  # first, because DuckDB gets their values again
+        VARIABLES.restore()  # first, because DuckDB gets their values again
         self._patched.clear()
         self._patches.undo()
 
@@ -140,10 +152,11 @@ class _RunsInChild(str):
 
 _REDIRECTIONS = _Redirections()
 forget_cached = _REDIRECTIONS.forget_cached
+redirect_child = _REDIRECTIONS.for_ever
 
 
 @contextmanager
-def redirected(server: Server, protection: Protection | None = None) -> Iterator[None]:
+def redirected(server: _Server, protection: Protection | None = None) -> Iterator[None]:
     """Redirect S3 clients during the block. Raises RuntimeError for an unknown version of botocore."""
     route = Route(
         endpoint=server.endpoint,
@@ -155,9 +168,3 @@ def redirected(server: Server, protection: Protection | None = None) -> Iterator
     )
     with _REDIRECTIONS.to(route):
         yield
-
-
-def redirect_child(route: Route) -> None:
-    """Redirect the clients of a child of ``multiprocessing`` until it ends."""
-    _REDIRECTIONS._routes[object()] = route
-    _REDIRECTIONS._follow_newest()

@@ -256,7 +256,7 @@ def _protected_keys(session: Any, *, is_async: bool) -> Any:
         return None
     profile = session.instance_variables().get("profile")
     keys = default_keys(route, profile)
-    # A client may later be used with another test server. It then keeps only keys that the test has chosen.
+    # Only explicit keys stay with a client. With any other method, it follows the next test server.
     method = "bleepstore" if keys.access_key == route.access_key else "explicit"
     return _credentials(keys, method, is_async=is_async)
 

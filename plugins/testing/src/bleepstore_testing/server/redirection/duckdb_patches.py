@@ -1,18 +1,16 @@
-"""Lets each DuckDB query first prepare its database for the test server, if the redirection is protected."""
+"""Lets each DuckDB query first prepare its database for the test server. Only ``mock_aws`` does this."""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
-from functools import wraps
-from types import ModuleType
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cache, partial, wraps
+from types import FrameType, ModuleType
 from typing import Any
 
 from bleepstore_testing.server.redirection.duckdb_secrets import Secrets
-from bleepstore_testing.server.redirection.patches import Function, Patches
-from bleepstore_testing.server.redirection.route import (
-    CURRENT,
-)
+from bleepstore_testing.server.redirection.patches import Function, Patches, is_own_function
+from bleepstore_testing.server.redirection.route import CURRENT, version_of
 
 _QUERIES = (
     *("execute", "executemany", "sql", "query", "from_query", "table", "view", "table_function", "begin"),
@@ -23,50 +21,70 @@ _QUERIES = (
 _FUNCTIONS = (*_QUERIES, "df", "write_csv")
 """The functions of the module that use the default connection."""
 _OF_RELATIONS = ("to_parquet", "write_parquet", "to_csv", "write_csv", "query")
-_CALL = compile("_original(*_arguments, **_options)", "<DuckDB>", "eval")
+_CALL_NAME = "_bleepstore_call"
+_CALL = compile(f"{_CALL_NAME}()", "<DuckDB>", "eval")
 
 
 def patch_duckdb(patches: Patches, duckdb: ModuleType) -> None:
     if not hasattr(duckdb, "DuckDBPyConnection"):
         return
-    secrets = Secrets(duckdb)
-
-    def prepare_method(arguments: tuple[Any, ...], options: dict[str, Any]) -> None:
-        secrets.prepare(arguments[0], _texts([*arguments[1:], *options.values()]))
-
-    def prepare_function(arguments: tuple[Any, ...], options: dict[str, Any]) -> None:
-        connection = options.get("connection") or secrets.default_connection()
-        secrets.prepare(connection, _texts([*arguments, *options.values()]))
-
-    def prepare_relation(arguments: tuple[Any, ...], options: dict[str, Any]) -> None:
-        secrets.prepare_all(_texts([*arguments[1:], *options.values()]))
-
-    for kind, names, prepare in (
-        (duckdb.DuckDBPyConnection, _QUERIES, prepare_method),
-        (duckdb.DuckDBPyRelation, _OF_RELATIONS, prepare_relation),
-    ):
+    secrets = _secrets_of(duckdb)
+    for kind, names in ((duckdb.DuckDBPyConnection, _QUERIES), (duckdb.DuckDBPyRelation, _OF_RELATIONS)):
         for name in vars(kind).keys() & names:
-            patches.set(kind, name, _prepared(getattr(kind, name), prepare))
+            if is_own_function(vars(kind)[name], "duckdb"):
+                patches.set(kind, name, _prepared(getattr(kind, name), secrets, is_method=True))
 
-    functions = [getattr(duckdb, name) for name in vars(duckdb).keys() & _FUNCTIONS]
-    patches.replace_globals([(function, _prepared(function, prepare_function)) for function in functions])
+    functions = [vars(duckdb)[name] for name in vars(duckdb).keys() & _FUNCTIONS]
+    functions = [function for function in functions if is_own_function(function, "duckdb")]
+    patches.replace_globals(
+        [(function, _prepared(function, secrets, is_method=False)) for function in functions]
+    )
     patches.on_refresh(secrets.drop)
     patches.on_undo(secrets.drop)
 
 
-def _prepared(original: Function, prepare: Function) -> Function:
+_secrets_of = cache(Secrets)
+"""A test can keep a patch after its mock has ended. That patch must share the state of the later ones."""
+
+
+def _prepared(original: Function, secrets: Secrets, *, is_method: bool) -> Function:
     @wraps(original)
     def call(*arguments: Any, **options: Any) -> Any:
         __tracebackhide__ = True
-        if CURRENT.protected:
-            prepare(arguments, options)
+        if route := CURRENT.protected:
+            handle = arguments[0] if is_method else options.get("connection")
+            if handle is None:
+                handle = secrets.default_connection()
+            secrets.prepare(handle, route, _texts([*arguments, *options.values()]))
 
         # In `SELECT * FROM df`, DuckDB looks for `df` among the variables of the code that called it.
         caller = sys._getframe(1)
-        variables = {**caller.f_locals, "_original": original, "_arguments": arguments, "_options": options}
+        variables: Mapping[str, Any] = _Variables(caller, partial(original, *arguments, **options))
+        if version_of("duckdb") < (1, 1):
+            variables = dict(variables)  # it crashes on other mappings
         return eval(_CALL, caller.f_globals, variables)  # noqa: S307 - constant code
 
     return call
+
+
+class _Variables(Mapping[str, Any]):
+    """The local variables of a frame, and the call to make.
+
+    They are read only if DuckDB asks. Before Python 3.13, reading them keeps their values alive after `del`.
+    """
+
+    def __init__(self, frame: FrameType, call: Function) -> None:
+        self._frame = frame
+        self._call = call
+
+    def __getitem__(self, name: str) -> Any:
+        return self._call if name == _CALL_NAME else self._frame.f_locals[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter([_CALL_NAME, *self._frame.f_locals])
+
+    def __len__(self) -> int:
+        return len(self._frame.f_locals) + 1
 
 
 def _texts(values: Iterable[Any]) -> list[str]:

@@ -1,23 +1,26 @@
-"""Gives each DuckDB database an S3 secret for the test server, while the redirection is protected.
+"""Gives each DuckDB database an S3 secret for the test server.
 
 The secret needs the extension ``httpfs``, which a program may load at any time. So it is created just before
 a query, and not with the connection. Of the secrets whose scope is the longest prefix of a URL, the first by
 name applies. Authority: https://duckdb.org/docs/stable/configuration/secrets_manager
 """
 
+# Values get into statements only through `_quoted`.
+# ruff: noqa: S608
+
 from __future__ import annotations
 
 import os
 import re
-from contextlib import closing, suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from threading import RLock
 from types import ModuleType
 from typing import Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from bleepstore_testing.server.redirection.profiles import Keys, default_keys
 from bleepstore_testing.server.redirection.route import (
-    CURRENT,
     S3_SCHEMES,
     Route,
     cannot_redirect,
@@ -27,23 +30,30 @@ from bleepstore_testing.server.redirection.route import (
 
 FIRST_VERSION = (0, 10)
 """The first version with secrets."""
-SECRET = '"0_bleepstore"'  # noqa: S105 - a name
+SECRET = "!bleepstore"  # noqa: S105 - a name, which sorts before digits and letters
+_VIEW = "bleepstore_relation"
 _S3_URL = re.compile(r"s3[an]?://[^'\"\s]*")
 _SETUP = re.compile(r"\s*(?:set|pragma|install|load|force)\b|\s*\Z", re.IGNORECASE)
+_CHECKED_URLS = 10
+
+_Run = Callable[[str], list[Any]]
+"""Runs a statement, and returns its rows."""
 
 
 class Secrets:
-    """Creates and drops the secrets."""
+    """Creates and drops the secrets. A *handle* is a connection or a relation."""
 
     def __init__(self, duckdb: ModuleType) -> None:
         self._duckdb = duckdb
         self._lock = RLock()
-        self._is_prepared: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()
+        self._prepared: WeakSet[Any] = WeakSet()
+        """The handles that need nothing more for a call without an S3 URL."""
         self._with_secret: WeakKeyDictionary[Any, Keys] = WeakKeyDictionary()
         self._default = None
         # These calls must not pass through the patches.
         self._cursor = duckdb.DuckDBPyConnection.cursor
         self._execute = duckdb.DuckDBPyConnection.execute
+        self._query = duckdb.DuckDBPyRelation.query
 
     def default_connection(self) -> Any:
         connection = self._duckdb.default_connection  # a function since DuckDB 1.2
@@ -51,111 +61,144 @@ class Secrets:
         self._default = connection() if callable(connection) else connection
         return self._default
 
-    def prepare(self, connection: Any, texts: list[str]) -> None:
-        """Create the secret, unless the call cannot need it. ``texts`` are its arguments."""
-        route = CURRENT.protected
+    def prepare(self, handle: Any, route: Route, texts: list[str]) -> None:
+        """Create the secret for a call, whose arguments are ``texts``. Raises RuntimeError."""
         urls = [url for text in texts for url in _S3_URL.findall(text)]
         query = texts[0] if texts else ""
-        names_httpfs = "httpfs" in query
-        if route is None or (self._is_prepared.get(connection) and not urls and not names_httpfs):
-            return
-
         if urls:
-            require_version("duckdb", FIRST_VERSION)
-        elif version_of("duckdb") < FIRST_VERSION:
-            return
-
-        # DuckDB refuses `SET secret_directory` and similar settings as soon as a secret exists.
-        is_setup = bool(query) and all(map(_SETUP.match, query.split(";")))
-        if is_setup and not urls:
-            self._is_prepared[connection] = False
-            return
-
-        # Another cursor leaves the transaction and the pending result of the connection alone.
-        with self._lock, closing(self._cursor(connection)) as cursor:
-            has_httpfs = self._load_httpfs(cursor)
-            if not has_httpfs and (urls or names_httpfs):
-                has_httpfs = self._install_httpfs(cursor, query, may_download=bool(urls))
-            if has_httpfs:
-                # If the call creates a secret and uses it, its scope is among the URLs.
-                scopes = urls if "secret" in query.lower() else []
-                self._with_secret[connection] = self._create(cursor, route, scopes)
-            self._is_prepared[connection] = has_httpfs or not names_httpfs
-
-    def prepare_all(self, texts: list[str]) -> None:
-        """Prepare for a call of a relation, which does not reveal its connection."""
-        if any(map(_S3_URL.search, texts)):
-            for connection in tuple(self._is_prepared):
-                with suppress(self._duckdb.ConnectionException):  # it is closed
-                    self.prepare(connection, texts)
+            self._prepare_for_urls(handle, route, query, urls)
+        elif not self._is_relation(handle) and version_of("duckdb") >= FIRST_VERSION:
+            self._prepare_for_views(handle, route, query)
 
     def drop(self) -> None:
-        self._is_prepared.update(dict.fromkeys(self._is_prepared, False))
+        self._prepared.clear()
         while self._with_secret:
-            connection, keys = self._with_secret.popitem()
-            with (
-                suppress(self._duckdb.Error),
-                closing(self._cursor(connection)) as cursor,
-            ):  # it may be closed
-                self._execute(cursor, f"DROP TEMPORARY SECRET IF EXISTS {SECRET}")
-                self._reload_variables(cursor, keys)
+            handle, keys = self._with_secret.popitem()
+            # The connection may be closed.
+            with suppress(self._duckdb.Error), self._session(handle) as run:
+                run(f'DROP TEMPORARY SECRET IF EXISTS "{SECRET}"')
+                _reload_variables(run, keys)
 
-    def _reload_variables(self, cursor: Any, keys: Keys) -> None:
-        """Replace the keys of the test, which the extension copies from the variables when it is loaded."""
-        ((access_key,),) = self._execute(cursor, "SELECT current_setting('s3_access_key_id')").fetchall()
-        if access_key == keys.access_key:
-            for name in ("access_key_id", "secret_access_key", "session_token"):
-                value = os.environ.get(f"AWS_{name.upper()}", "")
-                self._execute(cursor, f"SET GLOBAL s3_{name} = {_quoted(value)}")
+    def _prepare_for_urls(self, handle: Any, route: Route, query: str, urls: list[str]) -> None:
+        require_version("duckdb", FIRST_VERSION)
+        with self._lock, self._session(handle) as run:
+            if not self._load_httpfs(run):
+                self._run_setup(run, query)
+                self._try(run, "SELECT current_setting('s3_region')")  # this installs it, if that is allowed
+                if not self._load_httpfs(run):
+                    return  # the call cannot use S3 either
 
-    def _load_httpfs(self, cursor: Any) -> bool:
-        """Load the extension if it is installed. Returns whether the database has it."""
-        if self._try(cursor, "LOAD httpfs"):
-            return True
-        # A database without external access refuses `LOAD`, but may have the extension from before.
-        query = "SELECT name FROM duckdb_settings() WHERE name = 's3_endpoint'"
-        return bool(self._execute(cursor, query).fetchall())
+            # If the call creates a secret and uses it, the scope of that secret is among the URLs.
+            self._create(handle, run, route, urls if "secret" in query.lower() else [])
+        if not self._is_relation(handle):
+            self._check_secret(handle, urls)
 
-    def _install_httpfs(self, cursor: Any, query: str, *, may_download: bool) -> bool:
-        """Install the extension as the query would. Returns whether the database has it."""
-        for statement in filter(_SETUP.match, query.split(";")):
-            self._try(cursor, statement)  # it may name a file or a repository
-        if may_download:
-            self._try(
-                cursor, "SELECT current_setting('s3_region')"
-            )  # DuckDB installs it, if it is allowed to
-        return self._load_httpfs(cursor)
+    def _prepare_for_views(self, connection: Any, route: Route, query: str) -> None:
+        """A call without a URL can still use S3, for example through a view."""
+        may_install = "httpfs" in query
+        if may_install:
+            self._prepared.discard(connection)
+        # DuckDB refuses `SET secret_directory` and similar settings as soon as a secret exists.
+        is_only_setup = bool(query) and all(map(_SETUP.match, query.split(";")))
+        if connection in self._prepared or is_only_setup:
+            return
 
-    def _try(self, cursor: Any, statement: str) -> bool:
+        with self._lock, self._session(connection) as run:
+            if may_install:
+                self._run_setup(run, query)
+            if self._load_httpfs(run):
+                self._create(connection, run, route, [])
+            elif not may_install:
+                self._prepared.add(connection)
+
+    def _is_relation(self, handle: Any) -> bool:
+        return isinstance(handle, self._duckdb.DuckDBPyRelation)
+
+    @contextmanager
+    def _session(self, handle: Any) -> Iterator[_Run]:
+        """Run statements in the database of a handle."""
+        if not self._is_relation(handle):
+            # Another cursor leaves the transaction and the pending result of the connection alone.
+            with closing(self._cursor(handle)) as cursor:
+                yield lambda statement: self._execute(cursor, statement).fetchall()
+            return
+
+        # A relation does not reveal its connection, but runs statements after it has created a view.
+        def run(statement: str) -> list[Any]:
+            result = self._query(handle, _VIEW, statement)
+            return [] if result is None else list(result.fetchall())
+
         try:
-            self._execute(cursor, statement)
+            yield run
+        finally:
+            self._try(run, f"DROP VIEW {_VIEW}")
+
+    def _load_httpfs(self, run: _Run) -> bool:
+        """Load the extension if it is installed. Returns whether the database has it."""
+        is_loaded = bool(run("SELECT name FROM duckdb_settings() WHERE name = 's3_endpoint'"))
+        return is_loaded or self._try(run, "LOAD httpfs")
+
+    def _run_setup(self, run: _Run, query: str) -> None:
+        """Run the statements of a query that may install the extension from a file or a repository."""
+        for statement in filter(_SETUP.match, query.split(";")):
+            self._try(run, statement)
+
+    def _try(self, run: _Run, statement: str) -> bool:
+        try:
+            run(statement)
         except self._duckdb.Error:
             return False
         return True
 
-    def _create(self, cursor: Any, route: Route, urls: list[str]) -> Keys:
-        """Create a secret that has the scopes of all others, so that it always wins. Returns its keys."""
+    def _create(self, handle: Any, run: _Run, route: Route, urls: list[str]) -> None:
+        """Create a secret that has the scopes of all others, so that it always wins."""
         keys = default_keys(route)
         try:
-            rows = self._execute(cursor, "SELECT unnest(scope) FROM duckdb_secrets()").fetchall()
-            scopes = {scope for (scope,) in rows if scope.startswith(S3_SCHEMES)}
-            scopes.update(S3_SCHEMES, urls)
-            options = (
-                f"SCOPE ({', '.join(map(_quoted, sorted(scopes)))})",
-                f"ENDPOINT {_quoted(route.endpoint.removeprefix('http://'))}",
-                "USE_SSL false",
-                "URL_STYLE 'path'",
-                f"REGION {_quoted(route.region)}",
-                f"KEY_ID {_quoted(keys.access_key)}",
-                f"SECRET {_quoted(keys.secret_key)}",
-                f"SESSION_TOKEN {_quoted(keys.token or '')}",
-            )
-            self._execute(
-                cursor, f"CREATE OR REPLACE TEMPORARY SECRET {SECRET} (TYPE s3, {', '.join(options)})"
-            )
+            scopes = [scope for (scope,) in run("SELECT unnest(scope) FROM duckdb_secrets()")]
+            scopes = [scope for scope in scopes if scope.startswith(S3_SCHEMES)]
+            run(_definition(route, keys, {*S3_SCHEMES, *scopes, *urls}))
         except self._duckdb.Error as error:
             raise cannot_redirect("duckdb", f"it refused the secret for the test server ({error})") from error
-        return keys
+        self._with_secret[handle] = keys
+        self._prepared.add(handle)
+
+    def _check_secret(self, connection: Any, urls: list[str]) -> None:
+        """Raise RuntimeError if the connection would not use the secret for these URLs."""
+        for url in urls[:_CHECKED_URLS]:
+            try:
+                rows = self._execute(
+                    connection, f"SELECT name FROM which_secret({_quoted(url)}, 's3')"
+                ).fetchall()
+            except self._duckdb.Error:
+                return  # the transaction has failed, so the call fails too
+            if rows != [(SECRET,)]:
+                raise RuntimeError(
+                    f"BleepStore refused a DuckDB query for {url}, because it would not use the secret of "
+                    "the test server. Begin your transaction after the mock and after CREATE SECRET."
+                )
+
+
+def _definition(route: Route, keys: Keys, scopes: set[str]) -> str:
+    options = (
+        "TYPE s3",
+        f"SCOPE ({', '.join(map(_quoted, sorted(scopes)))})",
+        f"ENDPOINT {_quoted(route.endpoint.removeprefix('http://'))}",
+        "USE_SSL false",
+        "URL_STYLE 'path'",
+        f"REGION {_quoted(route.region)}",
+        f"KEY_ID {_quoted(keys.access_key)}",
+        f"SECRET {_quoted(keys.secret_key)}",
+        f"SESSION_TOKEN {_quoted(keys.token or '')}",
+    )
+    return f'CREATE OR REPLACE TEMPORARY SECRET "{SECRET}" ({", ".join(options)})'
+
+
+def _reload_variables(run: _Run, keys: Keys) -> None:
+    """Replace the keys of the test, which the extension copies from the variables when it is loaded."""
+    if run("SELECT current_setting('s3_access_key_id')") == [(keys.access_key,)]:
+        for name in ("access_key_id", "secret_access_key", "session_token"):
+            value = os.environ.get(f"AWS_{name.upper()}", "")
+            run(f"SET GLOBAL s3_{name} = {_quoted(value)}")
 
 
 def _quoted(text: str) -> str:

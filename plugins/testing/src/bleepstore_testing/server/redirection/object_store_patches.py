@@ -13,13 +13,8 @@ from operator import attrgetter
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
-from bleepstore_testing.server.redirection.patches import Function, Patches
-from bleepstore_testing.server.redirection.route import (
-    CURRENT,
-    S3_SCHEMES,
-    require_version,
-    version_of,
-)
+from bleepstore_testing.server.redirection.patches import Function, Patches, is_own_function
+from bleepstore_testing.server.redirection.route import CURRENT, S3_SCHEMES, require_version, version_of
 from bleepstore_testing.server.redirection.storage_options import (
     FIRST_VERSIONS,
     redirected_iceberg_options,
@@ -31,30 +26,42 @@ _LOCATIONS = ("source", "file", "path", "target", "table_uri", "table_or_uri", "
 _URL_ATTRIBUTES = tuple(map(attrgetter, ("_pl_partition_by.base_path", "_base_path", "metadata_location")))
 _MAY_USE_FSSPEC = ("read_csv", "read_csv_batched", "read_ipc", "read_ipc_stream")
 """Unless they take a ``credential_provider``, these functions of polars give their options to s3fs."""
+_COPIES: dict[int, tuple[Any, Any]] = {}
+"""obstore's stores and their copies, by the id of the store. It stays alive, so that its id is not reused."""
 
 
 def patch_polars(patches: Patches, polars: ModuleType) -> None:
-    _patch_functions(patches, polars, classes=("DataFrame", "LazyFrame"))
+    # pickle looks for the originals in the modules that define them, from which programs do not import.
+    _patch_functions(patches, polars, classes=("DataFrame", "LazyFrame"), except_in=("polars.",))
 
 
 def patch_deltalake(patches: Patches, deltalake: ModuleType) -> None:
     _patch_functions(patches, deltalake, classes=("DeltaTable",))
 
 
-def _patch_functions(patches: Patches, library: ModuleType, classes: tuple[str, ...]) -> None:
+def _patch_functions(
+    patches: Patches, library: ModuleType, classes: tuple[str, ...], except_in: tuple[str, ...] = ()
+) -> None:
     """Wrap the public functions and methods that have the parameter ``storage_options``."""
     name = library.__name__
-    functions = [value for value in vars(library).values() if type(value) is FunctionType]
-    pairs = [(function, _with_options(function, name)) for function in functions]
-    patches.replace_globals([(function, wrapper) for function, wrapper in pairs if wrapper is not None])
+    pairs = []
+    for function in tuple(vars(library).values()):
+        if wrapper := _wrapper_of(function, name):
+            wrapper.__module__ = name
+            pairs.append((function, wrapper))
+    patches.replace_globals(pairs, except_in=except_in)
 
     for kind in filter(None, map(vars(library).get, classes)):
         for attribute, member in tuple(vars(kind).items()):
             is_bound_differently = isinstance(member, staticmethod | classmethod)
             function = member.__func__ if is_bound_differently else member
-            wrapper = _with_options(function, name) if type(function) is FunctionType else None
-            if wrapper is not None:
+            if wrapper := _wrapper_of(function, name):
                 patches.set(kind, attribute, type(member)(wrapper) if is_bound_differently else wrapper)
+
+
+def _wrapper_of(value: Any, library: str) -> Function | None:
+    is_wrapped = type(value) is FunctionType and is_own_function(value, library)
+    return _with_options(value, library) if is_wrapped else None
 
 
 @cache
@@ -112,30 +119,30 @@ def _is_on_s3(location: Any) -> bool:
 
 def patch_obstore(patches: Patches, obstore: ModuleType) -> None:
     """A store cannot be changed, so each function that gets one uses a copy for the test server instead."""
-    copies: dict[int, tuple[Any, Any]] = {}
-    """By the id of the original, which stays alive so that its id is not reused."""
-
-    def copy_of(store: Any) -> Any:
-        if not _s3_classes(store):
-            return store
-        if id(store) not in copies:
-            copies[id(store)] = store, _redirected_store(store)
-        return copies[id(store)][1]
-
-    def with_copy(function: Function) -> Function:
-        @wraps(function)
-        def call(*arguments: Any, **options: Any) -> Any:
-            __tracebackhide__ = True
-            if "store" in options:
-                options["store"] = copy_of(options["store"])
-            return function(*map(copy_of, arguments[:1]), *arguments[1:], **options)
-
-        return call
-
     functions = [value for value in vars(obstore).values() if type(value) is BuiltinFunctionType]
-    patches.replace_globals([(function, with_copy(function)) for function in functions])
-    patches.on_refresh(copies.clear)
-    patches.on_undo(copies.clear)
+    patches.replace_globals([(function, _with_copy(function)) for function in functions])
+    patches.on_refresh(_COPIES.clear)
+    patches.on_undo(_COPIES.clear)
+
+
+@cache
+def _with_copy(function: Function) -> Function:
+    @wraps(function)
+    def call(*arguments: Any, **options: Any) -> Any:
+        __tracebackhide__ = True
+        if "store" in options:
+            options["store"] = _copy_of(options["store"])
+        return function(*map(_copy_of, arguments[:1]), *arguments[1:], **options)
+
+    return call
+
+
+def _copy_of(store: Any) -> Any:
+    if CURRENT.route is None or not _s3_classes(store):
+        return store
+    _, copy = _COPIES.get(id(store)) or (store, _redirected_store(store))
+    _COPIES[id(store)] = store, copy
+    return copy
 
 
 def _redirected_store(store: Any) -> Any:
@@ -156,7 +163,7 @@ def _redirected_store(store: Any) -> Any:
         client_options.pop("proxy_url", None)
     # A subclass of the application may take other arguments.
     compiled_class = _s3_classes(store)[-1]
-    return compiled_class(**arguments | {"config": config, "client_options": client_options})
+    return compiled_class(**arguments | {"config": config, "client_options": client_options or None})
 
 
 def _s3_classes(store: Any) -> list[Any]:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import ExitStack
-from types import ModuleType
+from types import FunctionType
 from typing import Any
+
+from bleepstore_testing.server.redirection.module_globals import find_globals
 
 Function = Callable[..., Any]
 _MISSING = object()
@@ -31,18 +33,18 @@ class Patches:
         ``except_in`` has prefixes of the names of modules.
         """
         replacements = {id(original): replacement for original, replacement in pairs}
-        for module, name, value in module_globals(except_in):
-            if id(value) in replacements:
+        originals = {id(replacement): original for original, replacement in pairs}
+        for module, name, value in find_globals(originals.values()):
+            if not module.__name__.startswith(except_in):
                 self.set(module, name, replacements[id(value)])
 
         # A module that is imported from now on gets the replacements.
         earlier_modules = set(sys.modules)
-        originals = {id(replacement): original for original, replacement in pairs}
 
         def restore_in_later_modules() -> None:
-            for module, name, value in module_globals(except_in, earlier_modules):
-                if id(value) in originals:
-                    setattr(module, name, originals[id(value)])
+            later_modules = sys.modules.keys() - earlier_modules
+            for module, name, value in find_globals(replacements.values(), names=later_modules):
+                setattr(module, name, originals[id(value)])
 
         self.on_undo(restore_in_later_modules)
 
@@ -71,14 +73,8 @@ def _restore(owner: Any, name: str, patched: Any, original: Any) -> None:
         setattr(owner, name, original)
 
 
-def module_globals(
-    except_in: tuple[str, ...] = (), skipped: set[str] | None = None
-) -> Iterator[tuple[ModuleType, str, Any]]:
-    """Yield module, name and value of each global variable outside the standard library."""
-    for module_name, module in tuple(sys.modules.items()):
-        is_standard = module_name.partition(".")[0] in sys.stdlib_module_names
-        is_skipped = module_name.startswith(except_in) or module_name in (skipped or ())
-        # Reading from another type of module can import it, if it is lazy.
-        if type(module) is ModuleType and not is_standard and not is_skipped:
-            for name, value in tuple(vars(module).items()):
-                yield module, name, value
+def is_own_function(value: Any, library: str) -> bool:
+    """Whether a value is a function of a library, and not a test's mock of it or an earlier patch."""
+    if type(value) is FunctionType:
+        return str(value.__globals__.get("__name__")).partition(".")[0] == library
+    return callable(value) and type(value).__module__ in ("builtins", "nanobind") and type(value) is not type

@@ -22,6 +22,7 @@ from bleepstore_testing.server.redirection.route import Route
 CONFIG = "AWS_CONFIG_FILE"
 CREDENTIALS = "AWS_SHARED_CREDENTIALS_FILE"
 _DEFAULT_FILES = {CONFIG: "~/.aws/config", CREDENTIALS: "~/.aws/credentials"}
+_COPIES = {CONFIG: "aws-config", CREDENTIALS: "aws-credentials"}
 _KEY_OF_MOTO = "FOOBARKEY"
 """moto's decorator puts it in the variables. A server that checks keys would refuse it."""
 _KEPT_SETTINGS = frozenset(
@@ -56,7 +57,13 @@ def default_keys(route: Route, profile: str | None = None) -> Keys:
     """
     if profile is None and (keys := _keys_in(lambda name: os.environ.get(name.upper()))):
         return keys
-    profiles = _read_profiles(os.environ.get)
+
+    def get_variable(name: str) -> str | None:
+        # A test that has cleared the variables must not find the user's own files.
+        is_replaced = route.protection is not None and name in _COPIES
+        return os.environ.get(name) or (os.path.join(route.folder, _COPIES[name]) if is_replaced else None)
+
+    profiles = _read_profiles(get_variable)
     settings = profiles.get(profile or _chosen_profile(os.environ.get), {})
     return _keys_in(settings.get) or Keys(route.access_key, route.secret_key)
 
@@ -89,8 +96,8 @@ def replace_profiles(route: Route, get_variable: GetVariable) -> dict[str, str]:
             credentials.append(f"aws_access_key_id = {route.access_key}")
             credentials.append(f"aws_secret_access_key = {route.secret_key}")
         return {
-            CONFIG: _write(route.folder, "aws-config", config),
-            CREDENTIALS: _write(route.folder, "aws-credentials", credentials),
+            CONFIG: _write(route.folder, _COPIES[CONFIG], config),
+            CREDENTIALS: _write(route.folder, _COPIES[CREDENTIALS], credentials),
         }
 
 

@@ -7,6 +7,7 @@ Authority: https://arrow.apache.org/docs/python/generated/pyarrow.fs.S3FileSyste
 from __future__ import annotations
 
 import os
+from abc import ABCMeta
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache, lru_cache
@@ -15,7 +16,8 @@ from typing import Any
 from urllib.parse import parse_qsl, urlencode
 from weakref import WeakValueDictionary
 
-from bleepstore_testing.server.redirection.patches import Function, Patches, module_globals
+from bleepstore_testing.server.redirection.module_globals import find_globals
+from bleepstore_testing.server.redirection.patches import Function, Patches
 from bleepstore_testing.server.redirection.profiles import default_keys, default_region
 from bleepstore_testing.server.redirection.route import CURRENT, route_of_client
 from bleepstore_testing.server.redirection.variables import NO_METADATA
@@ -44,13 +46,13 @@ def patch_pyarrow(patches: Patches, fs: ModuleType) -> None:
     ]
     patches.replace_globals(pairs, except_in=_COMPILED)
 
-    for module, name, value in module_globals(_COMPILED):
-        if type(value) is _s3fs.S3FileSystem:  # it was created at import time
-            patches.set(module, name, s3_class(**_options_of(value)))
+    # These file systems were created at import time.
+    for module, name, value in find_globals([_s3fs.S3FileSystem], by_type=True):
+        patches.set(module, name, s3_class(**_options_of(value)))
 
     def follow_route() -> None:
         for instance in tuple(_INSTANCES.values()):
-            instance._connect()
+            _connect(instance, _s3fs.S3FileSystem)
 
     patches.on_refresh(follow_route)
 
@@ -83,15 +85,18 @@ def _replacements(s3fs: ModuleType, fs: ModuleType) -> tuple[Any, Any, Function]
     real_base_class: Any = fs.FileSystem
     real_resolve_region = s3fs.resolve_s3_region
 
-    class StandIn(type):
+    class StandIn(ABCMeta):
         """Lets a replacement count as the class that it replaces. Subclasses of the application do not."""
 
         def __instancecheck__(cls, instance: Any) -> bool:
-            return issubclass(type(instance), cls)
+            if cls in (S3FileSystem, FileSystem):
+                return isinstance(instance, cls.__bases__[0])
+            return super().__instancecheck__(instance)
 
         def __subclasscheck__(cls, subclass: type) -> bool:
-            is_replacement = cls in (S3FileSystem, FileSystem)
-            return type.__subclasscheck__(cls.__bases__[0] if is_replacement else cls, subclass)
+            if cls in (S3FileSystem, FileSystem):
+                return issubclass(subclass, cls.__bases__[0])
+            return super().__subclasscheck__(subclass)
 
     class FileSystem(real_base_class, metaclass=StandIn):  # type: ignore[misc]
         @staticmethod
@@ -102,23 +107,29 @@ def _replacements(s3fs: ModuleType, fs: ModuleType) -> tuple[Any, Any, Function]
         from_uri = staticmethod(FileSystem.from_uri)
 
         def __init__(self, **options: Any) -> None:
-            self._given_options = options
-            self._current_options: dict[str, Any] | None = None
-            self._connect()
+            self._bleepstore_given = options
+            self._bleepstore_current = None
+            _connect(self, real_s3_class)
             _INSTANCES[id(self)] = self
-
-        def _connect(self) -> None:
-            options = _redirected(self._given_options)
-            if options != self._current_options:
-                with _without_instance_metadata():
-                    real_s3_class.__init__(self, **options)
-                self._current_options = options
 
     def resolve_s3_region(bucket: str) -> Any:
         route = CURRENT.route
         return real_resolve_region(bucket) if route is None else default_region(route)
 
-    return S3FileSystem, FileSystem, resolve_s3_region
+    replacements = S3FileSystem, FileSystem, resolve_s3_region
+    for replacement in replacements:  # pickle finds them by these names
+        replacement.__module__ = "pyarrow.fs"
+        replacement.__qualname__ = replacement.__name__
+    return replacements
+
+
+def _connect(file_system: Any, real_class: Any) -> None:
+    """Initialize a file system for the current route, unless it already has these options."""
+    options = _redirected(file_system._bleepstore_given)
+    if options != file_system._bleepstore_current:
+        with _without_instance_metadata():
+            real_class.__init__(file_system, **options)
+        file_system._bleepstore_current = options
 
 
 def _from_uri(uri: Any, original: Function, s3_class: Function) -> Any:

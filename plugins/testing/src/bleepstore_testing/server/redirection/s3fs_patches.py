@@ -6,30 +6,12 @@ Caching").
 
 from __future__ import annotations
 
-from collections import defaultdict
 from types import ModuleType
 from typing import Any
 
 from bleepstore_testing.server.redirection.patches import Patches
-from bleepstore_testing.server.redirection.profiles import Keys, default_keys
+from bleepstore_testing.server.redirection.profiles import default_keys
 from bleepstore_testing.server.redirection.route import CURRENT
-
-
-class _InstancesOfTests:
-    """Replaces the cache of instances, because an instance keeps the endpoint and the keys of its first call.
-
-    Later tests reuse the instances. New ones would be slow, and s3fs warns when it closes old ones.
-    """
-
-    def __init__(self) -> None:
-        self._caches: dict[Keys | None, dict[str, Any]] = defaultdict(dict)
-
-    def __get__(self, *_: object) -> dict[str, Any]:
-        route = CURRENT.route
-        return self._caches[None if route is None else default_keys(route)]
-
-
-_INSTANCES = _InstancesOfTests()
 
 
 def patch_s3fs(patches: Patches, s3fs: ModuleType) -> None:
@@ -55,7 +37,28 @@ def patch_s3fs(patches: Patches, s3fs: ModuleType) -> None:
             _, listings = used.popitem()
             listings.clear()
 
-    patches.set(kind, "_cache", _INSTANCES)
+    for name in ("_s3", "_s3creator"):
+        patches.set(kind, name, _attribute_of_tests(name))
     patches.set(kind, "dircache", property(get_listings, set_listings))
     patches.on_refresh(forget_listings)
     patches.on_undo(forget_listings)
+
+
+def _attribute_of_tests(name: str) -> property:
+    """Store a client that an instance creates during a test apart from its own.
+
+    Otherwise a cached instance would keep the endpoint of the test server, and the keys of that test.
+    """
+
+    def slot() -> str:
+        route = CURRENT.route
+        return name if route is None else f"{name} of {default_keys(route).access_key}"
+
+    def get(files: Any) -> Any:
+        return vars(files).get(slot()) or vars(files).get(name)
+
+    def keep(files: Any, value: Any) -> None:
+        vars(files).setdefault(name, None)
+        vars(files)[slot()] = value
+
+    return property(get, keep)

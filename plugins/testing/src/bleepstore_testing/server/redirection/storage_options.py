@@ -15,9 +15,12 @@ from bleepstore_testing.server.redirection.route import (
     route_of_client,
     version_of,
 )
+from bleepstore_testing.server.redirection.variables import VARIABLES
 
 FIRST_VERSIONS = {"polars": (1, 0), "deltalake": (0, 18), "obstore": (0, 5)}
-_FIRST_WITH_VARIABLE = {"polars": (1, 40), "deltalake": (1, 5), "obstore": (0, 11)}
+_FIRST_WITH_VARIABLE = {"polars": (1, 41), "deltalake": (1, 6), "obstore": (0, 11)}
+_AGAINST_VARIABLE = "aws_endpoint_url_s3"
+"""The only option that wins against ``AWS_ENDPOINT_URL_S3``. Older versions may refuse it."""
 _ENDPOINTS = ("endpoint_url_s3", "endpoint_url", "endpoint")
 _OF_OTHER_SERVERS = frozenset(
     (
@@ -40,16 +43,21 @@ def redirected_options(
     """The options of a client during the redirection, or ``None`` if they need no change."""
     short = {_short(name): value for name, value in given.items()}
     endpoint = next(filter(None, map(short.get, _ENDPOINTS)), None)
+    if endpoint is None and not _knows_variable(library):
+        endpoint = VARIABLES.endpoint_of_test()
     route = route_of_client(endpoint)
     if route is None:
-        is_kept = endpoint is not None and CURRENT.route is not None and "endpoint_url_s3" not in short
-        return {**given, **_against_variable(library, endpoint)} if is_kept else None
+        would_lose = endpoint is not None and CURRENT.route is not None and "endpoint_url_s3" not in short
+        if would_lose and _knows_variable(library):
+            return {**given, _AGAINST_VARIABLE: endpoint}
+        return None
     if route.protection is not None:
         require_version(library, FIRST_VERSIONS[library])
 
     options = {name: value for name, value in given.items() if _short(name) not in _OF_OTHER_SERVERS}
     options["aws_endpoint"] = route.endpoint
-    options |= _against_variable(library, route.endpoint)
+    if _knows_variable(library):
+        options[_AGAINST_VARIABLE] = route.endpoint
     options["aws_allow_http"] = "true"
     options["aws_virtual_hosted_style_request"] = "false"
     if library == "deltalake" and short.keys().isdisjoint(("conditional_put", "s3_allow_unsafe_rename")):
@@ -67,10 +75,9 @@ def redirected_options(
     return options
 
 
-def _against_variable(library: str, endpoint: str | None) -> dict[str, Any]:
-    """The option that wins against ``AWS_ENDPOINT_URL_S3``. Older versions know neither."""
-    knows_variable = version_of(library) >= _FIRST_WITH_VARIABLE[library]
-    return {"aws_endpoint_url_s3": endpoint} if knows_variable else {}
+def _knows_variable(library: str) -> bool:
+    """Whether a library reads ``AWS_ENDPOINT_URL_S3``, which then wins against the other variables."""
+    return version_of(library) >= _FIRST_WITH_VARIABLE[library]
 
 
 def redirected_iceberg_options(given: Mapping[str, Any]) -> dict[str, Any] | None:

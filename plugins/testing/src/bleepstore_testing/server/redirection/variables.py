@@ -31,6 +31,7 @@ _OTHER_ADDRESSES = f"""
 """
 """Variables that take a client elsewhere. With ``AWS_ENDPOINT_URL``, moto would not answer other services."""
 _REMOVED = (_OTHER_CREDENTIALS + _OTHER_ADDRESSES).split()
+_GENERAL_ENDPOINTS = ("AWS_ENDPOINT_URL", "AWS_ENDPOINT")
 _PROXIES = ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY")
 
 
@@ -40,13 +41,38 @@ class Variables:
     def __init__(self) -> None:
         self._earlier: Values = {}
         self._applied: Values = {}
+        self._endpoints_of_shell: Values = {}
+        self._before_test: dict[str, str] = {}
+        self._withdrawn: dict[str, tuple[str | None, str | None]] = {}
+        """The values of redirections that have ended during this test, and those that replaced them."""
 
     def follow(self, route: Route) -> None:
+        if not self._applied:
+            self._endpoints_of_shell = {name: os.environ.get(name) for name in _GENERAL_ENDPOINTS}
         wanted = self._for_redirection(route) if route.protection is None else self._for_protection(route)
         self._apply(wanted)
 
     def restore(self) -> None:
         self._apply({})
+
+    def endpoint_of_test(self) -> str | None:
+        """An endpoint for all services that the test has set since the redirection began."""
+        for name, of_shell in self._endpoints_of_shell.items():
+            if os.environ.get(name) not in (None, of_shell):
+                return os.environ[name]
+        return None
+
+    def begin_test(self) -> None:
+        self._before_test = dict(os.environ)
+        self._withdrawn.clear()
+
+    def end_test(self) -> None:
+        """Withdraw the values that pytest's ``monkeypatch`` has restored after their mock had ended."""
+        for name, (withdrawn, replacement) in self._withdrawn.items():
+            is_back = os.environ.get(name) == withdrawn
+            if is_back and self._before_test.get(name) != withdrawn:
+                _set({name: replacement})
+        self._withdrawn.clear()
 
     def as_source(self) -> str:
         """Python code that gives another process the current values of these variables."""
@@ -67,6 +93,8 @@ class Variables:
         changes = dict(wanted.items() - self._applied.items())
         for name in self._applied.keys() - wanted.keys():
             changes[name] = self._earlier.pop(name)
+        for name in changes.keys() & self._applied.keys():
+            self._withdrawn[name] = self._applied[name], changes[name]
         _set(changes)
         self._applied = wanted
 
@@ -105,6 +133,9 @@ class Variables:
             values["no_proxy"] = exceptions
             values["NO_PROXY"] = exceptions
         return values
+
+
+VARIABLES = Variables()
 
 
 def _set(values: Mapping[str, str | None]) -> None:
