@@ -196,3 +196,21 @@ def test_note_names_the_prefix_of_a_refused_listing(server, s3):
     with pytest.raises(s3.exceptions.ClientError) as raised, server.policy(READ_ONLY):
         s3.list_objects_v2(Bucket="data", Prefix="raw/")
     assert "prefix 'raw/'" in raised.value.__notes__[0]
+
+
+FORKING = """
+import os, sys
+import boto3
+from bleepstore.testing import mock_aws
+
+with mock_aws(), mock_aws.policy({"Statement": {"Effect": "Deny", "Action": "*", "Resource": "*"}}):
+    if os.fork() == 0:
+        sys.exit()
+    os.wait()
+    boto3.client("s3").list_buckets()
+"""
+
+
+def test_exit_of_a_forked_child_does_not_end_the_policy():
+    done = subprocess.run([sys.executable, "-c", FORKING], capture_output=True, text=True)
+    assert "AccessDenied" in done.stderr

@@ -171,3 +171,19 @@ def test_deleted_connection_releases_its_file(server, tmp_path):
     connection.execute("CREATE TABLE orders AS SELECT 42")
     del connection
     assert duckdb.connect(tmp_path / "shop.db", read_only=True).table("orders").fetchall() == [(42,)]
+
+
+def test_relation_stays_redirected_across_blocks_and_tests(production):
+    connection = duckdb.connect()
+    connection.execute(secret_for(production))
+    with mock_aws() as server:
+        server.create_bucket("lake")
+        connection.execute(COPY)
+        relation = connection.sql("FROM 's3://lake/orders.parquet'")
+        with server.permissions():
+            assert relation.fetchall() == [(42,)]
+    with mock_aws() as server:
+        server.create_bucket("lake")
+        duckdb.sql(COPY)
+        assert relation.fetchall() == [(42,)]
+    assert production.requests() == []

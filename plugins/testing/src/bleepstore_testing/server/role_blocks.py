@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -25,6 +26,7 @@ class Role:
         self._call = call
         self._id = call("POST", "rehearsal", "roles", content=content)["id"]
         self._last_state: dict[str, Any] | None = None
+        self._process = os.getpid()
         self.is_removed = False
 
     def state(self) -> dict[str, Any]:
@@ -37,7 +39,8 @@ class Role:
 
     def remove(self) -> None:
         """Remove the role. If the server does not answer, the end of the test tries again."""
-        if self.is_removed:
+        is_forked_child = os.getpid() != self._process  # the block of the parent goes on
+        if self.is_removed or is_forked_child:
             return
         try:
             self._last_state = self._call("DELETE", "rehearsal", "roles", self._id)

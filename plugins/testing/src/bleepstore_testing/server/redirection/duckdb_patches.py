@@ -39,8 +39,8 @@ def patch_duckdb(patches: Patches, duckdb: ModuleType) -> None:
     patches.replace_globals(
         [(function, _prepared(function, secrets, is_method=False)) for function in functions]
     )
-    patches.on_refresh(secrets.drop)
-    patches.on_undo(secrets.drop)
+    patches.on_refresh(secrets.follow_route)
+    patches.on_undo(secrets.follow_route)
 
 
 _secrets_of = cache(Secrets)

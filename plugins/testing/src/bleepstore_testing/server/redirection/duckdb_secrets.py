@@ -21,6 +21,7 @@ from weakref import WeakKeyDictionary, WeakSet
 
 from bleepstore_testing.server.redirection.profiles import Keys, default_keys
 from bleepstore_testing.server.redirection.route import (
+    CURRENT,
     S3_SCHEMES,
     Route,
     cannot_redirect,
@@ -48,7 +49,8 @@ class Secrets:
         self._lock = RLock()
         self._prepared: WeakSet[Any] = WeakSet()
         """The handles that need nothing more for a call without an S3 URL."""
-        self._with_secret: WeakKeyDictionary[Any, Keys] = WeakKeyDictionary()
+        self._known: WeakKeyDictionary[Any, Keys | None] = WeakKeyDictionary()
+        """The handles that have had the secret, and its keys while they have it."""
         self._default = None
         # These calls must not pass through the patches.
         self._cursor = duckdb.DuckDBPyConnection.cursor
@@ -70,14 +72,24 @@ class Secrets:
         elif not self._is_relation(handle) and version_of("duckdb") >= FIRST_VERSION:
             self._prepare_for_views(handle, route, query)
 
-    def drop(self) -> None:
+    def follow_route(self) -> None:
+        """Update the secrets for the current route, or drop them if it is not protected.
+
+        This cannot wait for the next query, because a relation can be fetched again without one.
+        """
+        route = CURRENT.protected
         self._prepared.clear()
-        while self._with_secret:
-            handle, keys = self._with_secret.popitem()
+        for handle, keys in tuple(self._known.items()):
             # The connection may be closed.
-            with suppress(self._duckdb.Error), self._session(handle) as run:
-                run(f'DROP TEMPORARY SECRET IF EXISTS "{SECRET}"')
-                _reload_variables(run, keys)
+            with self._lock, suppress(self._duckdb.Error), self._session(handle) as run:
+                if route is not None:
+                    # The next query raises the error again, but a test without one must not fail.
+                    with suppress(RuntimeError):
+                        self._create(handle, run, route, [])
+                elif keys is not None:
+                    self._known[handle] = None
+                    run(f'DROP TEMPORARY SECRET IF EXISTS "{SECRET}"')
+                    _reload_variables(run, keys)
 
     def _prepare_for_urls(self, handle: Any, route: Route, query: str, urls: list[str]) -> None:
         require_version("duckdb", FIRST_VERSION)
@@ -159,7 +171,7 @@ class Secrets:
             run(_definition(route, keys, {*S3_SCHEMES, *scopes, *urls}))
         except self._duckdb.Error as error:
             raise cannot_redirect("duckdb", f"it refused the secret for the test server ({error})") from error
-        self._with_secret[handle] = keys
+        self._known[handle] = keys
         self._prepared.add(handle)
 
     def _check_secret(self, connection: Any, urls: list[str]) -> None:
@@ -174,7 +186,8 @@ class Secrets:
             if rows != [(SECRET,)]:
                 raise RuntimeError(
                     f"BleepStore refused a DuckDB query for {url}, because it would not use the secret of "
-                    "the test server. Begin your transaction after the mock and after CREATE SECRET."
+                    "the test server. A transaction must begin after the mock, and the names of your own "
+                    "secrets with a letter or a digit."
                 )
 
 
