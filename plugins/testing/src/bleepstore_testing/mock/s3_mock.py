@@ -91,6 +91,10 @@ class MockS3:
         mock._protection = protection
         return mock
 
+    def __repr__(self) -> str:
+        """The name under which it is imported."""
+        return self._name
+
     @property
     def _name(self) -> str:
         return "mock_s3" if self._protection is None else "mock_aws"
