@@ -14,7 +14,14 @@ from bleepstore_testing.rehearsal.faults.message_bodies import body_length, conn
 STEPS_PER_SECOND = 20
 
 
-class _Turns(WeakKeyDictionary[ActiveFault, tuple[asyncio.Lock, asyncio.Lock]]):
+class _Turn(asyncio.Lock):
+    """The lock that the bodies in one direction share."""
+
+    due = 0.0
+    """The time of the loop at which all steps so far have taken their time."""
+
+
+class _Turns(WeakKeyDictionary[ActiveFault, tuple[_Turn, _Turn]]):
     """Each fault's locks for uploads and for downloads. ``Services.shared`` holds the instance."""
 
 
@@ -24,7 +31,7 @@ async def limit_bandwidth(match: Match, handler: Handler, x: Exchange) -> Reply:
     A request counts only if it or its reply has a body.
     """
     turns: _Turns = x.services.shared.setdefault(_Turns, _Turns())
-    uploads, downloads = turns.setdefault(match.active, (asyncio.Lock(), asyncio.Lock()))
+    uploads, downloads = turns.setdefault(match.active, (_Turn(), _Turn()))
     upload = _Transfer(match, uploads)
     body = connection_body(x)
     await upload.pause(body.received)  # the beginning of a form is read before its key is known
@@ -38,13 +45,12 @@ async def limit_bandwidth(match: Match, handler: Handler, x: Exchange) -> Reply:
 class _Transfer:
     """One body. It takes turns with the other bodies in its direction, in short steps."""
 
-    def __init__(self, match: Match, turn: asyncio.Lock) -> None:
+    def __init__(self, match: Match, turn: _Turn) -> None:
         assert match.fault.bandwidth is not None
         self._match = match
         self._turn = turn
         self._rate = match.fault.bandwidth
         self._step = max(1, int(self._rate / STEPS_PER_SECOND))
-        self._due = 0.0
 
     def _is_limited(self) -> bool:
         match = self._match
@@ -53,13 +59,13 @@ class _Transfer:
     async def pause(self, size: int) -> None:
         """Wait as long as ``size`` bytes take.
 
-        A timer can fire early, on Windows by 16 ms. The next step then also waits for the remainder.
+        A timer can fire early, on Windows by 16 ms. The next step of any body then also waits for the rest.
         """
         while size > 0 and self._is_limited():
             async with self._turn:
                 now = asyncio.get_running_loop().time()
-                self._due = max(self._due, now) + min(size, self._step) / self._rate
-                await self._match.active.sleep(self._match.x, self._due - now)
+                self._turn.due = max(self._turn.due, now) + min(size, self._step) / self._rate
+                await self._match.active.sleep(self._match.x, self._turn.due - now)
             size -= self._step
 
     async def limited(self, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
