@@ -58,6 +58,8 @@ BUILT_AT_RUN_TIME = {
     "bleepstore_console.policies.explanations:_deciding_line",
     "bleepstore_features.jobs.operations.calls:_row",
     "bleepstore_minio_compat.admin.admin_api:_not_implemented",
+    # A test's own pattern, in the process of that test.
+    "bleepstore_testing.mock.s3_mock:_protection_of",
 }
 STARS = "*a*a*a*a*b*"
 

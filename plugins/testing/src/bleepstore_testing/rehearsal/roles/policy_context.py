@@ -22,8 +22,8 @@ _OF_CLOCK = frozenset({"aws:currenttime", "aws:epochtime"})
 """The server's clock gives their values, unless the test does."""
 _DEFAULTS = {"aws:securetransport": "true"}
 """SDKs use HTTPS in production."""
-_VARIABLE = re.compile(r"\$\{(?![*?$]\})([^}]*)\}")
-_KEY_AND_DEFAULT = re.compile(r"\s*([\w./-]+:[^:,][^,]*?)\s*(?:,\s*'(.*)'\s*)?")
+_VARIABLE = re.compile(r"\$\{(?![*?$]\})([^{}]*)\}")
+_KEY_AND_DEFAULT = re.compile(r"([\w./-]+:[^:,][^,]*)(?:,\s*'(.*)')?")
 _NO_VALUE = "\0"
 """Replaces a variable without a value, so that its resource or condition value matches nothing."""
 
@@ -65,14 +65,15 @@ class PolicyContext:
         return _VARIABLE.sub(lambda variable: self._replacement(variable, is_required=is_required), text)
 
     def _replacement(self, variable: re.Match[str], *, is_required: bool) -> str:
-        parts = _KEY_AND_DEFAULT.fullmatch(variable[1])
+        parts = _KEY_AND_DEFAULT.fullmatch(variable[1].strip())
         if parts is None:
             raise malformed(
                 f"{variable[0]} is not a variable of IAM, but probably a placeholder of Terraform or "
                 "CloudFormation: replace it with its value"
             )
 
-        key, default = parts.groups()
+        key = parts[1].rstrip()
+        default = parts[2]
         if self.is_from_request(key):
             if is_required:
                 raise malformed(f"the variable {variable[0]} depends on the request, which is not supported")
