@@ -30,12 +30,14 @@ def postgres(tmp_path: Path) -> Iterator[PostgresProcess]:
     database.kill()
 
 
-def save_database(node: Node) -> None:
+def save_database(node: Node) -> int:
+    """Returns the index of the last entry of the log that the copy has."""
     with (
         closing(sqlite3.connect(node.data / "metadata.db")) as source,
         closing(sqlite3.connect(node.directory / "synced.db")) as target,
     ):
         source.backup(target)
+        return target.execute("SELECT applied_index FROM state").fetchone()[0]
 
 
 def cut_power(node: Node) -> None:
@@ -74,8 +76,8 @@ def test_nodes_call_nothing_missing_until_they_have_caught_up(
         s3 = client(nodes[0])
         s3.create_bucket(Bucket="old")
         s3.put_object(Bucket="old", Key="synced", Body=b"synced")
-        for node in nodes:
-            save_database(node)
+        # If a heartbeat arrives between two copies, one node rightly finds that it lacks an entry.
+        wait_for(lambda: len({save_database(node) for node in nodes}) == 1)
         s3.put_object(Bucket="old", Key="late", Body=LARGE)
         s3.put_bucket_versioning(Bucket="old", VersioningConfiguration={"Status": "Enabled"})
         rule = {"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}
