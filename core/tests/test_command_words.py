@@ -181,7 +181,8 @@ def test_hints_name_existing_commands_and_options_for_words_that_are_free(progra
         assert len(words) == len({*words})
         assert {*words} & {*group.subcommands, *group.aliases} <= {"server"}
         for line in re.findall("`bleepstore (?:help ?)?([^`]*)`", " ".join(table.values())):
-            parser, rest = program, shlex.split(line)
+            parser = program
+            rest = shlex.split(line)
             while rest and parser.subcommands:
                 parser = parser.subcommands[rest.pop(0)]
             assert {word for word in rest if word[0] == "-"} <= parser._option_string_actions.keys()

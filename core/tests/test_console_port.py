@@ -205,7 +205,8 @@ def test_server_for_tests_opens_no_console(distribution, monkeypatch):
 
 def test_browser_that_opens_the_s3_api_is_redirected_to_the_console(start):
     server = start("--bucket", "bucket:public-read")
-    console, s3 = console_in(server.out), f"http://127.0.0.1:{server.port}"
+    console = console_in(server.out)
+    s3 = f"http://127.0.0.1:{server.port}"
     assert first_reply(s3, BROWSER) == (302, console)
     assert first_reply(s3, {**BROWSER, "Sec-Fetch-Mode": "navigate"}) == (302, console)
     others = {

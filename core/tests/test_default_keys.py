@@ -307,7 +307,8 @@ async def test_a_page_without_a_referrer_may_write_where_the_browser_says_it_is_
 async def test_a_form_of_another_site_stores_nothing(default, version):
     for origin, status in ((FOREIGN, 403), ("null", 403), ("http://localhost:3000", 204), (None, 204)):
         headers = {"Origin": origin} if origin else None
-        url, files = "http://127.0.0.1:9000/bucket", {"file": ("page.html", b"<script>")}
+        url = "http://127.0.0.1:9000/bucket"
+        files = {"file": ("page.html", b"<script>")}
         reply = await default.send("POST", url, headers, data=form(version), files=files)
         assert reply.status_code == status, reply.text
         stored = (await default.ask("GET", key="page.html")).status_code

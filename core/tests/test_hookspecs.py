@@ -113,7 +113,8 @@ async def test_key_providers_are_chosen_by_name(serve, tmp_path):
     (tmp_path / "keys").mkdir()
     (tmp_path / "keys" / "first").write_bytes(bytes(32))
     encryption = {"kms": "folder", "folder": {"path": "keys"}}
-    kms, key_id = {"x-amz-server-side-encryption": "aws:kms"}, "x-amz-server-side-encryption-aws-kms-key-id"
+    kms = {"x-amz-server-side-encryption": "aws:kms"}
+    key_id = "x-amz-server-side-encryption-aws-kms-key-id"
     async with serve(encryption=encryption, buckets=["bucket"]) as (app, client):
         reply = await client.put("/bucket/key", content=b"123", headers={**kms, key_id: "first"})
         assert reply.headers[key_id] == "arn:aws:kms:us-east-1:000000000000:key/first"

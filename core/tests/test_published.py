@@ -161,7 +161,8 @@ def also(name: str, like: tuple[str, ...], module: str, *path: str) -> Callable[
 OPTIONAL = ["new", "keyword-only", "str", "..."]
 NEEDED = ["new", "keyword-only", "str", None]
 BACKEND = "storage.backend"
-STAT, VERIFY = ("storage.native", "NativeBackend", "stat"), (BACKEND, "StorageBackend", "verify")
+STAT = ("storage.native", "NativeBackend", "stat")
+VERIFY = (BACKEND, "StorageBackend", "verify")
 
 
 @pytest.mark.parametrize(

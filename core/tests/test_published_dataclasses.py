@@ -67,7 +67,8 @@ def test_published_dataclasses_can_be_extended_by_dataclasses(options):
     for name in CLASSES.keys() - FROZEN:
         fields = [("extra", int, dataclasses.field(default=1, kw_only=True))]
         subclass = dataclasses.make_dataclass("Extended", fields, bases=(CLASSES[name],), **options)
-        first, second = instance(subclass), instance(subclass)
+        first = instance(subclass)
+        second = instance(subclass)
         assert first == second, name
         second.extra = 2
         assert first != second, name

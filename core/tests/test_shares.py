@@ -28,7 +28,8 @@ def submit(threads, account, *call):
 
 
 async def test_accounts_get_a_slot_in_turns():
-    slots, order = Slots(1), []
+    slots = Slots(1)
+    order = []
 
     async def work(account):
         ACCOUNT.set(account)
@@ -44,7 +45,8 @@ async def test_free_slot_goes_to_the_account_that_holds_the_fewest():
     slots = Slots(3)
     for account in "aab":
         await slots.acquire(account)
-    first, second = await waiting_for(slots, "a"), await waiting_for(slots, "c")
+    first = await waiting_for(slots, "a")
+    second = await waiting_for(slots, "c")
     slots.release("b")
     await second
     assert not first.done()
@@ -82,7 +84,8 @@ async def test_cancelled_task_keeps_no_slot(steps):
 
 
 def test_accounts_get_a_thread_in_turns_also_during_shutdown():
-    order, begin = [], threading.Event()
+    order = []
+    begin = threading.Event()
     with SharedThreads(1, "test") as threads:
         submit(threads, "a", begin.wait)
         for account in "aaabb":
@@ -116,7 +119,8 @@ def test_even_part_leaves_out_the_last_items_of_the_account_with_the_most():
 async def test_other_tasks_run_while_lifecycle_rules_are_read_for_the_first_time():
     rule = b"<Rule><Filter/><Status>Enabled</Status><Expiration><Days>7</Days></Expiration></Rule>"
     stored = b"\n<LifecycleConfiguration>%b</LifecycleConfiguration>" % (rule * 999)
-    reading, rounds = asyncio.create_task(read_rules_in_turns(stored, 1)), 0
+    reading = asyncio.create_task(read_rules_in_turns(stored, 1))
+    rounds = 0
     while not reading.done():
         await asyncio.sleep(0)
         rounds += 1
@@ -145,7 +149,8 @@ def test_call_for_which_no_thread_starts_is_never_made(monkeypatch):
     def no_thread(_):
         raise RuntimeError("can't start new thread")
 
-    calls, threads = [], SharedThreads(2, "test")
+    calls = []
+    threads = SharedThreads(2, "test")
     with monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", no_thread)
         with pytest.raises(RuntimeError):
@@ -167,7 +172,8 @@ def as_holder(name, coroutine):
 
 
 async def test_users_take_turns_within_the_turns_of_their_account():
-    slots, order = Slots(1), []
+    slots = Slots(1)
+    order = []
 
     async def work(name):
         async with slots:
@@ -181,7 +187,8 @@ async def test_users_take_turns_within_the_turns_of_their_account():
 
 @pytest.mark.parametrize(("user_spare", "granted"), [(0, ["a1", "b"]), (1, ["a1", "a2", "b"])])
 async def test_users_do_not_take_the_spare_slot_of_other_accounts(user_spare, granted):
-    slots, names = Slots(1, spare=1, user_spare=user_spare), ["a1", "a1", "a2", "a3", "b"]
+    slots = Slots(1, spare=1, user_spare=user_spare)
+    names = ["a1", "a1", "a2", "a3", "b"]
     tasks = [as_holder(name, slots.acquire(name[0])) for name in names]
     await asyncio.sleep(0)
     assert [name for name, task in zip(names, tasks, strict=True) if task.done()] == granted
@@ -193,7 +200,8 @@ async def test_users_do_not_take_the_spare_slot_of_other_accounts(user_spare, gr
 
 
 def test_spare_thread_serves_another_user_while_one_blocks_all_threads():
-    end, other = threading.Event(), copy_context()
+    end = threading.Event()
+    other = copy_context()
     other.run(USER.set, "other")
     with SharedThreads(1, "test", user_spare=1) as threads:
         try:
@@ -235,7 +243,9 @@ async def test_work_that_begins_in_one_round_shares_one_turn(monkeypatch):
 
 
 async def test_long_work_pauses_only_while_a_thread_needs_the_global_lock(monkeypatch):
-    delays, now, sleep = [], [0.0], asyncio.sleep
+    delays = []
+    now = [0.0]
+    sleep = asyncio.sleep
     for module in (turns, turn_state):
         monkeypatch.setattr(module, "monotonic", lambda: now[0])
     monkeypatch.setattr(asyncio, "sleep", lambda delay: delays.append(delay > 0) or sleep(0))

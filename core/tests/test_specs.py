@@ -66,7 +66,8 @@ def summary(row: Operation) -> str:
     line = f"`{row.method} {PATHS[row.scope]}{query}`"
     if row.headers:
         line += " with " + ", ".join(f"`{header}`" for header in row.headers)
-    right, on = row.permission.right, row.permission.on
+    right = row.permission.right
+    on = row.permission.on
     if right is AclRight.SIGNED:
         line += ", any signed request"
     elif right is AclRight.OWNER:

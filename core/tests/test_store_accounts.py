@@ -33,7 +33,8 @@ from tests.support.releases.archives import unpack
 pytestmark = pytest.mark.anyio
 
 SECRET = Secret("secret")
-FOUNDER, ALICE = canonical_id("founder"), canonical_id("alice")
+FOUNDER = canonical_id("founder")
+ALICE = canonical_id("alice")
 
 
 def accounts(

@@ -107,7 +107,8 @@ def outcome(run, template, tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_command_uses_data_dir_like_its_argument(outcome, name):
-    words, others = name.split(), COMMANDS[name]
+    words = name.split()
+    others = COMMANDS[name]
     expected = outcome("argument", [*words, "store", *others], {})
     assert expected[1] == {Path("store/metadata.db")}
     for way in rounds(["current folder"], WAYS):

@@ -25,7 +25,8 @@ Inherited = sample_class(HashableValue, eq=False, repr=False)
 @pytest.mark.parametrize("values", [("a",), ("b",), ("a", "secret"), ("a", "", "note")])
 def test_equality_hash_and_text_are_like_the_generated_ones(values):
     def behavior(cls):
-        first, second = cls("a"), cls(*values)
+        first = cls("a")
+        second = cls(*values)
         return first == second, first != second, len({first, second}), repr(second)
 
     assert behavior(Inherited) == behavior(Generated)

@@ -63,7 +63,8 @@ def test_constants_and_errors_have_their_names():
 
 
 async def test_storage_kit_takes_names_of_blobs():
-    kit, storage = StorageKit(), MemoryBackend()
+    kit = StorageKit()
+    storage = MemoryBackend()
     await storage.start(STORE, fresh=True)
     assert (await kit.put(storage, "first", b"a", b"b")).name == "first"
     staged = await kit.stage(storage, "second", size=0)
@@ -72,7 +73,8 @@ async def test_storage_kit_takes_names_of_blobs():
 
 
 async def test_native_storage_kit_takes_names_of_blobs():
-    kit, native = NativeStorageKit(), NativeMemoryBackend()
+    kit = NativeStorageKit()
+    native = NativeMemoryBackend()
     assert isinstance(native, NativeBackend)
     await native.start(STORE, fresh=True)
     assert (await kit.put_target(native, "name", kit.target("k"), b"a")).size == 1

@@ -40,11 +40,13 @@ def upload(path: str, server: Server, file: Path, key: str) -> Load:
         "no_proxy": "*",
     }
     command = [path, "--endpoint-url", server.url, "s3", "cp", "--only-show-errors"]
-    before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    begun = time.perf_counter()
     done = subprocess.run(
         [*command, str(file), f"s3://{BUCKET}/{key}"], capture_output=True, text=True, env=environment
     )
-    seconds, after = time.perf_counter() - begun, resource.getrusage(resource.RUSAGE_CHILDREN)
+    seconds = time.perf_counter() - begun
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
     cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     if done.returncode:
         return Load(0, seconds, 0, 1, cpu, told=done.stderr.strip())

@@ -126,7 +126,8 @@ class Bench:
         os.sync()  # otherwise this run would pay for writes of the previous one
         self.settle()
         pids = server.pids()
-        before, read_before = cpu_seconds(pids), disk_reads(pids)
+        before = cpu_seconds(pids)
+        read_before = disk_reads(pids)
         with Peak(lambda: resident(pids)) as peak:
             done = load()
         cpu = cpu_seconds(pids) - before if pids else None

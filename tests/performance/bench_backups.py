@@ -36,9 +36,11 @@ from keyspace import FLAT
 from processes import Peak
 from servers import BleepStore, command, environment
 
-CLIENTS, SLICE = 8, 0.4
+CLIENTS = 8
+SLICE = 0.4
 """The latency is measured in loads of SLICE seconds, so that some lie wholly within a backup."""
-WITHOUT, DURING = "without a backup", "during a backup"
+WITHOUT = "without a backup"
+DURING = "during a backup"
 MAX_SECONDS = 300
 """The longest wait for a scheduled backup."""
 
@@ -67,7 +69,8 @@ class Store:
     def __post_init__(self) -> None:
         self.filled = Filled(self.server, self.server.name, counts={FLAT.name: self.objects})
         self.bucket, self.data = self.filled.bucket(FLAT), database(self.server).parent
-        self.target, self.key = self.server.directory / "target", self.server.directory / "backup.key"
+        self.target = self.server.directory / "target"
+        self.key = self.server.directory / "backup.key"
         self.chance = random.Random(self.objects)
 
     def fill(self) -> None:
@@ -90,7 +93,8 @@ class Store:
 
     def write(self, count: int) -> None:
         """Replace objects with random keys."""
-        signer, numbers = self.server.presigner(), self.chance.sample(range(self.objects), count)
+        signer = self.server.presigner()
+        numbers = self.chance.sample(range(self.objects), count)
         paths = (f"{self.bucket}/{FLAT.key(number, self.objects)}" for number in numbers)
         requests = [clients.Sent(signer.request("PUT", path), os.urandom(self.size)) for path in paths]
         done = clients.run(self.server.url, requests, connections=32, seconds=600, once=True)
@@ -123,7 +127,9 @@ class Store:
 
 def measure_runs(store: Store, runs: int, writes: int) -> list[Figure]:
     store.fill()
-    size, first, later = database(store.server).stat().st_size, store.back_up(), []
+    size = database(store.server).stat().st_size
+    first = store.back_up()
+    later = []
     for _ in range(runs):
         store.write(writes)
         later.append(store.back_up())
@@ -165,7 +171,8 @@ def measure_unchanged(store: Store) -> list[Figure]:
 
 def measure_latency(bench: Bench, store: Store, round_: int) -> None:
     """A server without recorded runs backs up at its start. The same server is then measured without."""
-    server, methods = store.server, ("GET", "PUT")
+    server = store.server
+    methods = ("GET", "PUT")
     server.settings = {}
     server.start()
     store.write(bench.options.writes)
@@ -177,11 +184,13 @@ def measure_latency(bench: Bench, store: Store, round_: int) -> None:
     server.start()
     for method in methods:
         send(store.filled, method, 0.05, CLIENTS)  # the first requests import their handlers
-    end, turn = time.monotonic() + MAX_SECONDS, round_
+    end = time.monotonic() + MAX_SECONDS
+    turn = round_
     while (before := store.outcomes()) != {"complete"}:
         if "failed" in before or time.monotonic() > end:
             raise RuntimeError(f"{server.name}: the scheduled backup has failed: see {store.data}/status")
-        method, turn = methods[turn % 2], turn + 1
+        method = methods[turn % 2]
+        turn = turn + 1
         load = send(store.filled, method, SLICE, CLIENTS)
         if before == store.outcomes() == {"running"}:
             bench.runs.append(Run(f"{method}, {server.name}", DURING, round_, load, None, 0))

@@ -29,14 +29,17 @@ from figures import Figure, Run
 from load import Load
 from servers import BleepStore, command, environment
 
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 SIZES = {"1 KiB": KIB, "128 KiB": 128 * KIB}
 """The first is stored in the database, the second as a file."""
 STORED = 200
 RATES = {"1 KiB": 12_000, "128 KiB": 4000}
 """PUTs per second to prepare: more than any server answers."""
-BEFORE, DURING = "before a drain", "during a drain"
-THREE, SPEED = "three disks", "speed"
+BEFORE = "before a drain"
+DURING = "during a drain"
+THREE = "three disks"
+SPEED = "speed"
 PARTS = ("rates", "small", "drain")
 PER_FILE = "CPU time per file"
 
@@ -66,7 +69,8 @@ def another_server(
     server = BleepStore(
         name, bench.directory / name, workers=original.workers, settings=original.settings | settings
     )
-    server.commit, server.code = original.commit, original.code
+    server.commit = original.commit
+    server.code = original.code
     bench.start(server)
     return server
 
@@ -89,7 +93,9 @@ def fill(server: BleepStore) -> None:
 
 def prepared(server: BleepStore, method: str, size: str, clients: int, seconds: float) -> Callable[[], Load]:
     """A load whose requests are signed. A pause between two loads would let a drain run at full speed."""
-    signer, prefix, is_put = server.presigner(), os.urandom(4).hex(), method == "PUT"
+    signer = server.presigner()
+    prefix = os.urandom(4).hex()
+    is_put = method == "PUT"
     count = int(RATES[size] * seconds)
     keys = [f"{prefix}/{number}" for number in range(count)] if is_put else stored_keys(size)
     requests = [signer.request(method, f"{BUCKET}/{key}") for key in keys]
@@ -198,7 +204,8 @@ def drain_with_clients(
 
     root = server.directory / "data" / "objects"
     disks(server, "add", root)
-    before, during = loads(), loads()
+    before = loads()
+    during = loads()
     warm_up = prepared(server, "GET", "1 KiB", 4, 1)
     os.sync()
     warm_up()
@@ -209,7 +216,8 @@ def drain_with_clients(
             warm_up()
         beginning.result()
     wait_for_moves(root, warm_up)
-    began, moved = time.monotonic(), progress(root, counter)
+    began = time.monotonic()
+    moved = progress(root, counter)
     run(DURING, during)
     speed = (progress(root, counter) - moved) / (time.monotonic() - began)
     is_draining = further_disk(root)["state"] == "draining"
@@ -231,7 +239,9 @@ def measure_drains(bench: Bench, original: BleepStore) -> None:
     for size in (MIB, 16 * MIB):
         keys = [f"moved/{size}/{number}" for number in range(bench.options.megabytes * MIB // 2 // size)]
         buckets.fill(server, BUCKET, keys, body=os.urandom(size), connections=2)
-    second, loads, speeds = add_folder(server, "second"), partial(latency_loads, bench, server), []
+    second = add_folder(server, "second")
+    loads = partial(latency_loads, bench, server)
+    speeds = []
     for round_ in bench.turns():
         os.sync()
         began = time.monotonic()

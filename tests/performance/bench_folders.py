@@ -48,7 +48,8 @@ MAX_SCAN = 600.0
 """Seconds within which the first server must list a file."""
 WHOLE_PAUSE_BELOW = 50_000
 """In a smaller tree, the new files use up much of a pause. So the idle time begins after the next scan."""
-POLL, IDLE_POLL = 0.25, 2.0
+POLL = 0.25
+IDLE_POLL = 2.0
 """Seconds between the listings that wait for a file, and between those that wait for a full scan."""
 
 
@@ -104,19 +105,25 @@ def is_listed(server: Server, key: str) -> bool:
 
 def all_pages(server: Server, tree: Tree, seconds: float) -> Load:
     """List the bucket repeatedly. A complete listing with a wrong number of keys is an error."""
-    done, query, keys = Load(0, 0.0, 0, 0, 0.0), {}, 0
-    began, used = time.perf_counter(), time.process_time()
+    done = Load(0, 0.0, 0, 0, 0.0)
+    query = {}
+    keys = 0
+    began = time.perf_counter()
+    used = time.process_time()
     with connect(server) as connection:
         while done.seconds < seconds * (MAX_LISTING if query else 1):
             body = page(connection, server, query)
-            done.requests, done.seconds = done.requests + 1, time.perf_counter() - began
+            done.requests = done.requests + 1
+            done.seconds = time.perf_counter() - began
             keys += body.count(b"<Key>")
             if token := re.search(rb"<NextContinuationToken>([^<]+)", body):
                 query = {"continuation-token": html.unescape(token[1].decode())}
                 continue
             if keys < tree.files:
-                done.errors, done.told = done.errors + 1, f"only {keys} keys"
-            query, keys = {}, 0
+                done.errors = done.errors + 1
+                done.told = f"only {keys} keys"
+            query = {}
+            keys = 0
     return replace(done, generator_cpu=time.process_time() - used)
 
 
@@ -125,7 +132,8 @@ def all_pages(server: Server, tree: Tree, seconds: float) -> Load:
 
 def loads(server: Server, tree: Tree, seconds: float) -> Iterator[tuple[str, Callable[[], Load]]]:
     """The cases that read."""
-    sign, url = server.presigner().request, server.url
+    sign = server.presigner().request
+    url = server.url
     numbers = random.Random(0).sample(range(tree.files), min(SAMPLE, tree.files))
     gets = [sign("GET", f"{BUCKET}/{tree.key(number)}") for number in numbers]
     heads = [clients.Sent(sign("HEAD", f"{BUCKET}/{tree.key(number)}")) for number in numbers]
@@ -155,7 +163,8 @@ def measure_reads(bench: Bench, tree: Tree) -> None:
 
 
 def measure_writes(bench: Bench, tree: Tree) -> None:
-    seconds, body = bench.options.seconds, os.urandom(SMALL)
+    seconds = bench.options.seconds
+    body = os.urandom(SMALL)
     for round_ in bench.turns():
         for server in bench.servers:
             sign = server.presigner().request
@@ -196,8 +205,11 @@ def write_file(server: Server, key: str) -> str:
 
 def measure_changes(bench: Bench, tree: Tree) -> None:
     """Start the servers. The first one starts last, while threads wait for the scans of the others."""
-    first, new, case = bench.servers[0], f"{tree.key(0)}.new", tree.case("until a new file is listed")
-    waits, ended = {}, threading.Event()
+    first = bench.servers[0]
+    new = f"{tree.key(0)}.new"
+    case = tree.case("until a new file is listed")
+    waits = {}
+    ended = threading.Event()
     with ThreadPoolExecutor(len(bench.servers)) as threads:
         try:
             for server in bench.servers[1:]:
@@ -224,7 +236,8 @@ def measure_idle(bench: Bench, tree: Tree) -> None:
     first = bench.servers[0]
     if tree.files < WHOLE_PAUSE_BELOW:
         wait_until_listed(first, write_file(first, tree.key(tree.files - 2)))
-    began, before = time.monotonic(), [cpu_seconds(server.pids()) for server in bench.servers]
+    began = time.monotonic()
+    before = [cpu_seconds(server.pids()) for server in bench.servers]
     delay = wait_until_listed(first, write_file(first, tree.key(tree.files - 1)), IDLE_POLL)
     bench.figure(Figure(tree.case("until an edit in place is listed"), first.name, delay, "s"))
     for server, used in zip(bench.servers, before, strict=True):

@@ -136,7 +136,10 @@ class Stores:
         with ThreadPoolExecutor() as threads:
             list(threads.map(self._empty, self._running))
             os.sync()  # starts the discards
-            self._running, self._tls, self._filled, self._stored = servers, tls, {}, 0
+            self._running = servers
+            self._tls = tls
+            self._filled = {}
+            self._stored = 0
             list(threads.map(self._start, servers))
         self._row = None
 
@@ -196,7 +199,8 @@ def cold(server: Server, size: int, *, objects: int, seconds: float, clients: in
 def run(bench: Bench, row: Row, server: Server, round_: int) -> int:
     """Measure a row once on a server. Returns the number of bytes that it uploaded."""
     options = bench.options
-    objects, clients = objects_of(row, options) or 1, 1 if row.one_client else options.clients
+    objects = objects_of(row, options) or 1
+    clients = 1 if row.one_client else options.clients
     if row.is_warm:
         sdk_load.run(server, GET_ONCE, row.size, objects=objects, requests=objects)
     send = partial(cold, server) if row.is_cold else partial(sdk_load.run, server, row.request, requests=1)
@@ -208,7 +212,8 @@ def run(bench: Bench, row: Row, server: Server, round_: int) -> int:
 
 def measure(bench: Bench, rows: Sequence[Row]) -> list[dict[str, float]]:
     """Run the rows. Returns the ceilings, which are measured after every second row."""
-    stores, limits = Stores(bench), []
+    stores = Stores(bench)
+    limits = []
     for server in bench.servers:
         bench.will_end(server)
     for number, row in enumerate(rows):
@@ -218,7 +223,8 @@ def measure(bench: Bench, rows: Sequence[Row]) -> list[dict[str, float]]:
             stores.add_round(sum(run(bench, row, server, round_) for server in servers))
         if number % 2 == 0:
             bench.settle()
-            seconds, size = bench.options.seconds / 10, min(100, bench.options.megabytes)
+            seconds = bench.options.seconds / 10
+            size = min(100, bench.options.megabytes)
             limits.append(ceiling.measure(bench.directory, seconds, size))
             os.sync()
     for server in bench.servers:

@@ -145,7 +145,8 @@ def bleepstores(bench: Bench, server: BleepStore, keys: list[int], body: bytes =
 
 def fill_peer(bench: Bench, server: Server, options: argparse.Namespace) -> Filled:
     """Fill the buckets over HTTP until the time limit."""
-    filled, errors = Filled(server, server.name), 0
+    filled = Filled(server, server.name)
+    errors = 0
     for shape in SHAPES:
         buckets.make(server, filled.bucket(shape))
         wanted = min(options.peer_keys, DEEP_KEYS // 5) if shape is DEEP else options.peer_keys
@@ -154,7 +155,8 @@ def fill_peer(bench: Bench, server: Server, options: argparse.Namespace) -> Fill
             keys = [key for first in range(100) for key in keys[first::100]]
         seconds = options.fill_seconds
         done = buckets.fill(server, filled.bucket(shape), keys, seconds=seconds)
-        filled.counts[shape.name], filled.wanted[shape.name] = done.requests, wanted
+        filled.counts[shape.name] = done.requests
+        filled.wanted[shape.name] = wanted
         errors += done.errors
     counts = ", ".join(f"{count:,} {name}" for name, count in filled.counts.items())
     bench.notes.append(f"{server.name} has {counts} keys{f'; {errors} PUTs failed' if errors else ''}.")

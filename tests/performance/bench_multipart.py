@@ -48,7 +48,8 @@ class Content:
 
 def up(server: Server, content: Content, key: str, count: int) -> Load:
     """Upload the object, counted as one request."""
-    s3, signer = buckets.client(server), server.presigner()
+    s3 = buckets.client(server)
+    signer = server.presigner()
     s3.list_buckets()  # loads the model of boto3 before the measurement
     begun = time.perf_counter()
     upload = s3.create_multipart_upload(Bucket=BUCKET, Key=key)["UploadId"]

@@ -28,7 +28,8 @@ from processes import Peak
 from servers import BleepStore
 
 BODY = os.urandom(200)
-CONNECTIONS, BESIDE = 32, 8
+CONNECTIONS = 32
+BESIDE = 8
 RATE = 8000
 """Requests per second to prepare: more than any server answers."""
 MIB = 1024 * 1024
@@ -36,7 +37,9 @@ MIB = 1024 * 1024
 
 def requests(filled: Filled, method: str, seconds: float) -> list[Sent]:
     """Requests for random keys of the bucket."""
-    signer, bucket, count = filled.server.presigner(), filled.bucket(FLAT), filled.counts[FLAT.name]
+    signer = filled.server.presigner()
+    bucket = filled.bucket(FLAT)
+    count = filled.counts[FLAT.name]
     new, body = ("", None) if method == "GET" else ("-new", BODY)
     keys = (FLAT.key(random.randrange(count), count) for _ in range(int(RATE * seconds)))
     return [

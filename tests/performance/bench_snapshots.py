@@ -41,15 +41,22 @@ from processes import PAGE, Peak, cpu_seconds, resident
 from servers import BleepStore, command, environment
 
 MIB = 1024 * 1024
-PARTS, PART_SIZE = 13, 8 * MIB
-CLIENTS, SLICE = 8, 0.4
+PARTS = 13
+PART_SIZE = 8 * MIB
+CLIENTS = 8
+SLICE = 0.4
 """The latency is measured in loads of SLICE seconds, so that some lie wholly within a copy."""
 MAX_SLICES = 10
 """Maximum slices of each copy and each removal. The rest of the work is done without clients."""
-BEFORE, COPYING, REMOVING = "before", "during a copy", "during a removal"
-WITH, WITHOUT = "store with snapshots", "store without"
-POLL_INTERVAL, MAX_SECONDS = 0.05, 300
-SCRUB, SNAPSHOTS = "scrub with", (10, 100)
+BEFORE = "before"
+COPYING = "during a copy"
+REMOVING = "during a removal"
+WITH = "store with snapshots"
+WITHOUT = "store without"
+POLL_INTERVAL = 0.05
+MAX_SECONDS = 300
+SCRUB = "scrub with"
+SNAPSHOTS = (10, 100)
 PUT_RATE = 8000
 """PUTs per second to prepare."""
 
@@ -58,7 +65,8 @@ class Store:
     """A server with a large bucket of small objects."""
 
     def __init__(self, server: BleepStore, objects: int) -> None:
-        self.server, self.objects = server, objects
+        self.server = server
+        self.objects = objects
         self.filled = Filled(server, server.name, counts={FLAT.name: objects})
         self.bucket = self.filled.bucket(FLAT)
 
@@ -115,7 +123,8 @@ def fill_with_parts(server: BleepStore, bucket: str, keys: list[str]) -> None:
 
     The commands go directly to the database, because a copy through S3 reads all bytes for its ETag.
     """
-    s3, place = buckets.client(server), {"Bucket": bucket, "Key": keys[0]}
+    s3 = buckets.client(server)
+    place = {"Bucket": bucket, "Key": keys[0]}
     place["UploadId"] = s3.create_multipart_upload(**place)["UploadId"]
     body = os.urandom(PART_SIZE)
     parts = [
@@ -127,7 +136,8 @@ def fill_with_parts(server: BleepStore, bucket: str, keys: list[str]) -> None:
     with closing(sqlite3.connect(database(server))) as db, db:
         query = "SELECT id, c.owner, seq, etag FROM buckets JOIN current c ON bucket_id = id WHERE name = ?"
         bucket_id, owner, seq, etag = db.execute(query, (bucket,)).fetchone()
-        state, source = State(db), c.Source(bucket=bucket_id, key=keys[0], version=None, seq=seq, etag=etag)
+        state = State(db)
+        source = c.Source(bucket=bucket_id, key=keys[0], version=None, seq=seq, etag=etag)
         for key in keys[1:]:
             upload = {
                 "id": key,
@@ -147,7 +157,8 @@ def fill_with_parts(server: BleepStore, bucket: str, keys: list[str]) -> None:
 
 
 def measure_small_forks(bench: Bench, store: Store) -> None:
-    count, server = bench.options.small, store.server
+    count = bench.options.small
+    server = store.server
     keys = [FLAT.key(number, count) for number in range(count)]
     fillers: dict[str, Callable[[BleepStore, str, list[str]], object]] = {
         "1 KiB": partial(buckets.fill, body=os.urandom(1024)),
@@ -173,10 +184,13 @@ def own_memory(pid: int) -> int:
 
 def measure_large_copies(bench: Bench, store: Store) -> None:
     """It runs before any load, so the server has one process."""
-    pids, objects = store.server.pids(), f"{store.objects:,} objects"
+    pids = store.server.pids()
+    objects = f"{store.objects:,} objects"
     store.seconds_of("POST", BUCKET, "forks", name="empty")  # the first call imports its code
     os.sync()
-    memory, size, used = resident(pids), store.used_bytes(), cpu_seconds(pids)
+    memory = resident(pids)
+    size = store.used_bytes()
+    used = cpu_seconds(pids)
     with Peak(lambda: resident(pids)) as peak, Peak(partial(own_memory, pids[0])) as own:
         seconds = store.seconds_of("POST", store.bucket, "forks", name="large")
     values = {
@@ -195,14 +209,16 @@ def measure_large_copies(bench: Bench, store: Store) -> None:
 
 def measure_scrub(bench: Bench, server: BleepStore) -> None:
     """All snapshots share the files of one bucket, in a store of their own."""
-    store, count = Store(server, bench.options.small), bench.options.small
+    store = Store(server, bench.options.small)
+    count = bench.options.small
     bench.start(server)
     buckets.make(server, BUCKET)
     buckets.fill(server, BUCKET, [FLAT.key(n, count) for n in range(count)], body=os.urandom(MIB // 8))
     for existing, wanted in pairwise((0, *SNAPSHOTS)):
         for number in range(existing, wanted):
             store.seconds_of("POST", BUCKET, "snapshots", name=f"snapshot-{number}")
-        line, began = [*command(), "scrub", database(server).parent], time.perf_counter()
+        line = [*command(), "scrub", database(server).parent]
+        began = time.perf_counter()
         subprocess.run(line, check=True, capture_output=True, env=environment() | server.code)
         bench.figure(Figure(f"{SCRUB} {wanted} snapshots", server.name, time.perf_counter() - began, "s"))
     server.stop()
@@ -213,7 +229,8 @@ def measure_scrub(bench: Bench, server: BleepStore) -> None:
 
 def measure_latency(bench: Bench, store: Store, round_: int) -> None:
     """The clients read and write the bucket that is copied."""
-    name, url = f"round-{round_}", store.server.url
+    name = f"round-{round_}"
+    url = store.server.url
     prepared = {
         (method, number): requests(store.filled, method, SLICE)
         for method in ("GET", "PUT")
@@ -247,7 +264,9 @@ def measure_latency(bench: Bench, store: Store, round_: int) -> None:
 
 def measure_rates(bench: Bench, stores: list[Store]) -> None:
     """Requests to a bucket that never had a snapshot."""
-    seconds, body, keys = bench.options.seconds, os.urandom(1024), [f"get-{n}" for n in range(1000)]
+    seconds = bench.options.seconds
+    body = os.urandom(1024)
+    keys = [f"get-{n}" for n in range(1000)]
     for store in stores:
         store.server.stop()  # so that the processes of both stores have the same history
         store.server.start()
@@ -284,7 +303,8 @@ checks the rows of each snapshot.
 
 
 def write_report(bench: Bench) -> None:
-    options, figures = bench.options, bench.found()
+    options = bench.options
+    figures = bench.found()
     latencies = [figure for figure in figures if figure.server in (BEFORE, COPYING, REMOVING)]
     rates = [figure for figure in figures if figure.more_is_better and figure.server in (WITH, WITHOUT)]
     idle = [figure for figure in bench.figures if figure.server == WITH]

@@ -50,7 +50,8 @@ def transfer_large_object(server: Server) -> None:
 
 def work(server: Server, seconds: float) -> int:
     """Send PUTs and GETs of small objects, then of large ones. Returns the number of errors."""
-    signer, loads = server.presigner(), []
+    signer = server.presigner()
+    loads = []
     for method, body in (("PUT", BODY), ("GET", None)):
         requests = [signer.request(method, f"{BUCKET}/{number:05d}") for number in range(1000)]
         wrk.run(server.url, requests, connections=CONNECTIONS, seconds=seconds, body=body)
@@ -93,7 +94,8 @@ def main() -> None:
             bench.will_end(server)
         for number in range(1, options.starts + 1):
             for server in bench.servers:
-                last, seconds = number == options.starts, times[server.name]
+                last = number == options.starts
+                seconds = times[server.name]
                 if last or not seconds or seconds[0] < SLOW_START:
                     seconds.append(server.timed_start())
                 if not last:

@@ -88,7 +88,8 @@ def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
     """Run pytest. Return its duration, that of its tests, and its CPU time, in seconds."""
     report = ("--junitxml=report.xml", "-o", "junit_duration_report=call")
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *report]
-    begun, used = time.perf_counter(), cpu()
+    begun = time.perf_counter()
+    used = cpu()
     done = subprocess.run(
         command, cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False
     )
@@ -101,7 +102,8 @@ def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
 
 def start() -> tuple[float, float]:
     """Start the server and end it. Return the time until it was ready, and its CPU time, in seconds."""
-    begun, used = time.perf_counter(), cpu()
+    begun = time.perf_counter()
+    used = cpu()
     with Server():
         ready = time.perf_counter() - begun
     return ready, cpu() - used
@@ -112,7 +114,8 @@ def write_projects(place: Path, tests: int) -> dict[str, tuple[Path, dict[str, s
     peer = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "AWS_EC2_METADATA_DISABLED": "true"}
     ours = peer | {"PYTEST_PLUGINS": "bleepstore.pytest_plugin"}
     (packages,) = EMULATORS.glob("moto/lib/python*/site-packages")
-    plain, moto_server = TESTS.format(tests=tests), MOTO.format(program=EMULATORS / "moto/bin/moto_server")
+    plain = TESTS.format(tests=tests)
+    moto_server = MOTO.format(program=EMULATORS / "moto/bin/moto_server")
     mock_aws = DECORATED.format(module="bleepstore.testing", decorator="mock_aws", tests=tests)
     mock_s3 = DECORATED.format(module="bleepstore.testing", decorator="mock_s3", tests=tests)
     moto = DECORATED.format(module="moto", decorator="mock_aws", tests=tests)

@@ -35,7 +35,8 @@ DIRECT_BLOCKS = 4
 
 def repeat(once: Callable[[], int], seconds: float) -> float:
     """Repeat ``once``, which returns its number of units, and return the units per second."""
-    count, begun = 0, time.perf_counter()
+    count = 0
+    begun = time.perf_counter()
     while time.perf_counter() - begun < seconds:
         count += once()
     return count / (time.perf_counter() - begun)
@@ -69,7 +70,8 @@ def _write_direct(path: Path, buffer: mmap.mmap, seconds: float) -> int:
     """Write a new file for ``seconds`` and fdatasync it. Returns its size in MiB."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT, 0o600)
     try:
-        end, size = time.perf_counter() + seconds, 0
+        end = time.perf_counter() + seconds
+        size = 0
         while not size or time.perf_counter() < end:
             size += os.write(descriptor, buffer)
         os.fdatasync(descriptor)
@@ -81,7 +83,8 @@ def _write_direct(path: Path, buffer: mmap.mmap, seconds: float) -> int:
 def _read_direct(path: Path) -> int:
     """Read a whole file. Returns its size in MiB."""
     with os.fdopen(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
-        buffer, size = _huge_pages(), 0
+        buffer = _huge_pages()
+        size = 0
         while count := file.readinto(buffer):
             size += count
     return size // MIB
@@ -216,7 +219,8 @@ def _sends_file(path: Path) -> Callable[[socket.socket], None]:
 
 
 def _receives(connection: socket.socket) -> int:
-    buffer, total = bytearray(MIB), 0
+    buffer = bytearray(MIB)
+    total = 0
     while count := connection.recv_into(buffer):
         total += count
     return total // MIB

@@ -70,7 +70,9 @@ class _Exchange:
         self.out = [memoryview(head)]
         if sent.body is not None:
             self.out.append(memoryview(sent.body))
-        self.head, self.left, self.status = b"", -1, 0
+        self.head = b""
+        self.left = -1
+        self.status = 0
         self.no_body = sent.request.method == "HEAD"
         self.began = time.perf_counter()
 
@@ -132,7 +134,11 @@ def _process(
     pipe.send("ready")
     pipe.recv()
     used = resource.getrusage(resource.RUSAGE_SELF)
-    taken, latencies, errors, received, told = 0, [], 0, 0, ""
+    taken = 0
+    latencies = []
+    errors = 0
+    received = 0
+    told = ""
     begun = time.perf_counter()
     end = begun + seconds
     with selectors.DefaultSelector() as selector:
@@ -145,7 +151,8 @@ def _process(
         while running:
             events = selector.select(PATIENCE)
             if not events:
-                errors, told = errors + running, f"no event in {PATIENCE:g} s"
+                errors = errors + running
+                told = f"no event in {PATIENCE:g} s"
                 break
             for key, mask in events:
                 exchange = key.data
@@ -156,7 +163,11 @@ def _process(
                         continue
                     complete, count = exchange.read()
                 except (OSError, EOFError) as error:
-                    errors, told, complete, count, closes = errors + 1, told or str(error), True, 0, True
+                    errors = errors + 1
+                    told = told or str(error)
+                    complete = True
+                    count = 0
+                    closes = True
                     exchange.status = 0
                 else:
                     closes = complete and _CLOSES.search(exchange.head) is not None
@@ -211,7 +222,8 @@ def run(
 def run_shares(shares: Sequence[Share], *, seconds: float, once: bool = False) -> Load:
     """Run a process for each share. All of them start to send at the same time."""
     context = multiprocessing.get_context("fork")  # so requests and bodies are not copied
-    pipes, workers = [], []
+    pipes = []
+    workers = []
     for share in shares:
         ours, theirs = context.Pipe()
         parts = urlsplit(share.url)

@@ -31,7 +31,8 @@ EPOCH = 1_800_000_000
 """The time at which the clock begins, in seconds."""
 STEP = 0.25
 """The server takes a longer step for a pause of its process (``http/pause_detection.py``)."""
-SHORT, NEVER = 0.1, 1e6
+SHORT = 0.1
+NEVER = 1e6
 
 
 class Clock:
@@ -72,7 +73,8 @@ class Loop(uvloop.Loop):
     def __init__(self, clock: Clock, commands: int) -> None:
         super().__init__()
         self.time = time.monotonic
-        self._clock, self._commands = clock, commands
+        self._clock = clock
+        self._commands = commands
         self._timers: list[tuple[float, asyncio.TimerHandle, Callable[[], object]]] = []
         self.add_reader(commands, self._obey)
 

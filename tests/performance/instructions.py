@@ -44,7 +44,8 @@ CASES = {
     "refusal": ("GET", "/refused/{key}", b""),
 }
 """Method, target and body. A listing has ten keys. The bucket ``refused`` gets wrong signatures."""
-REQUESTS_PER_STEP, STEPS = 125, 4
+REQUESTS_PER_STEP = 125
+STEPS = 4
 """Each case takes one second on the clock of the server, so all have the same periodic work."""
 WARM_UP = 20
 """Requests of each case that import its code and fill the caches."""
@@ -57,7 +58,10 @@ class CountedServer:
     """A running ``counted_server.py``, and one connection to it."""
 
     def __init__(self, pid: int, folder: Path, commands: socket.socket, connection: socket.socket) -> None:
-        self._pid, self._folder, self._commands, self._connection = pid, folder, commands, connection
+        self._pid = pid
+        self._folder = folder
+        self._commands = commands
+        self._connection = connection
         self._now = float(counted_server.EPOCH)
 
     def request(self, method: str, target: str, body: bytes = b"", **headers: str) -> None:
@@ -65,7 +69,8 @@ class CountedServer:
         headers |= {"Host": "127.0.0.1", **({"Content-Length": str(len(body))} if method == "PUT" else {})}
         is_wrong = target.startswith("/refused/")
         secret = "wrong" if is_wrong else FIRST.secret_key
-        signer, now = Signer(FIRST.access_key, secret), datetime.fromtimestamp(self._now, UTC)
+        signer = Signer(FIRST.access_key, secret)
+        now = datetime.fromtimestamp(self._now, UTC)
         signed = signer.sign(method, target, headers, hashlib.sha256(body).hexdigest(), at=now)
         lines = "".join(f"{name}: {value}\r\n" for name, value in signed.headers.items())
         wait_for(lambda: not {"R", "D"} & set(self._thread_states()), "a waiting server")
@@ -182,7 +187,8 @@ def measure(server: CountedServer, requests_per_step: int) -> dict[str, float]:
             send(case, range(step * requests_per_step, (step + 1) * requests_per_step))
             server.step()
         after = server.count()
-        counts[case], before = (after - before) / (STEPS * requests_per_step), after
+        counts[case] = (after - before) / (STEPS * requests_per_step)
+        before = after
     send("PUT", range(STEPS * requests_per_step))
     for name in ("first", "second"):  # the first fork imports the code, and the second one is counted
         before = server.count()

@@ -58,10 +58,12 @@ def wait_for_discards(directory: Path, timeout: float = 30.0) -> None:
     """Wait until the disk of ``directory`` has discarded the blocks of removed files."""
     device = directory.stat().st_dev
     counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    end, previous = time.monotonic() + timeout, None
+    end = time.monotonic() + timeout
+    previous = None
     while counters.exists() and time.monotonic() < end:
         fields = counters.read_text().split()
-        running, discards = int(fields[8]), fields[11:12]
+        running = int(fields[8])
+        discards = fields[11:12]
         if discards == previous and not running:
             return
         previous = discards

@@ -81,7 +81,8 @@ def serving(urls: Mapping[str, str], buckets: Mapping[str, str | None]) -> Itera
                 for bucket, target in buckets.items():
                     assert client.ask("PUT", f"/{bucket}").status == 200
                     if target is not None:
-                        rules, skip = RULES.format(target), {"x-amz-skip-destination-validation": "true"}
+                        rules = RULES.format(target)
+                        skip = {"x-amz-skip-destination-validation": "true"}
                         assert (
                             client.ask("PUT", f"/{bucket}?notification", rules.encode(), skip).status == 200
                         )
@@ -134,7 +135,8 @@ def measure_cpu(consumer: TimedConsumer, dead: str, puts: int, rounds: int) -> d
 
 def write(port: int, bucket: str, prefix: str, rate: float, seconds: float) -> dict[str, float]:
     """Write ``rate`` objects a second. Returns the time of the reply for each key."""
-    replies, begun = {}, time.monotonic()
+    replies = {}
+    begun = time.monotonic()
     with S3Client(port) as client:
         for n in range(round(rate * seconds)):
             time.sleep(max(0, begun + n / rate - time.monotonic()))

@@ -11,10 +11,14 @@ from xml.sax.saxutils import escape
 from figures import Figure
 
 COLOURS = ("#2563eb", "#f97316", "#16a34a", "#a855f7", "#64748b", "#eab308", "#dc2626", "#0891b2")
-MIN_LABELS, WIDTH, VALUES = 190, 520, 150
+MIN_LABELS = 190
+WIDTH = 520
+VALUES = 150
 LETTER = 7
 """Width of an average letter of a label."""
-BAR, GAP, TOP = 13, 11, 64
+BAR = 13
+GAP = 11
+TOP = 64
 
 
 def number_text(number: float) -> str:
@@ -33,7 +37,8 @@ def svg(title: str, figures: Sequence[Figure]) -> str:
     servers = list(dict.fromkeys(figure.server for figure in figures))
     colour = dict(zip(servers, (COLOURS * (1 + len(servers) // len(COLOURS))), strict=False))
     labels = max([MIN_LABELS, *(LETTER * len(case) for case in cases)])
-    parts, y = [], TOP
+    parts = []
+    y = TOP
     for case in cases:
         group = [figure for figure in figures if figure.case == case]
         parts.append(_text(labels - 8, y + BAR * len(group) / 2 + 4, case, anchor="end"))
@@ -50,7 +55,8 @@ def svg(title: str, figures: Sequence[Figure]) -> str:
             parts.append(_text(labels + length + 5, y + BAR - 4, words, size=10))
             y += BAR
         y += GAP
-    legend, x = [], labels
+    legend = []
+    x = labels
     for server in servers:
         legend.append(f'<rect x="{x}" y="36" width="11" height="11" fill="{colour[server]}"/>')
         legend.append(_text(x + 16, 46, server))

@@ -36,7 +36,8 @@ from tests.support.replication import put_rules, rule, target, versioned_bucket
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 
-KB, MB = 1024, 1024**2
+KB = 1024
+MB = 1024**2
 CLIENTS = 32
 PARALLEL = 16
 """The default of ``replication.parallel``."""

@@ -45,7 +45,8 @@ def block() -> dict[str, list]:
 
 def write(kind: str, path: Path, size: int) -> int:
     """Repeat a block until the file has ``size`` bytes. Returns the number of blocks."""
-    columns, blocks = block(), 0
+    columns = block()
+    blocks = 0
     with path.open("wb") as file:
         if kind == "csv":
             rows = "".join(
@@ -81,7 +82,8 @@ def query(s3, kind: str) -> tuple[float, int]:
 
 def p99_of_gets(url: str, finished) -> float:
     """Milliseconds, of small GETs at about 300 a second."""
-    parts, seconds = urlsplit(url), []
+    parts = urlsplit(url)
+    seconds = []
     connection = http.client.HTTPConnection(parts.netloc)
     while not seconds or not finished():
         start = time.perf_counter()

@@ -106,7 +106,8 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     ratios = [("throughput", *goal) for goal in RATIOS] + [goal[:3] for goal in LARGE_RATIOS]
     for program, case, bound in ratios:
         part = found[program]
-        ours, theirs = part.get(case), part.get(case, REFERENCE)
+        ours = part.get(case)
+        theirs = part.get(case, REFERENCE)
         ratio = ours.ahead(theirs) if ours and theirs else None
         if ours and ratio is not None:
             yield Goal(ours.case, f"at least {bound:g}x {REFERENCE}", f"{ratio:.2f}x", ratio >= bound)
@@ -114,7 +115,8 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     if get and get.cpu:
         yield Goal(f"{get.case}; CPU time", "under 150 µs", f"{get.cpu:.0f} µs", get.cpu < 150)
     for program, case, _, limit in LARGE_RATIOS:
-        ours, ceiling = found[program].get(case), found["large"].get(f"ceiling: {limit}", "ceiling")
+        ours = found[program].get(case)
+        ceiling = found["large"].get(f"ceiling: {limit}", "ceiling")
         if ours and ceiling and ours.value:
             times = ceiling.value / ours.value
             yield Goal(f"{ours.case}; ceiling divided by it", "at most 1.5x", f"{times:.2f}x", times <= 1.5)
@@ -176,7 +178,8 @@ def _upload(ours: Figure, minio: Figure, disk: Figure | None) -> Iterator[Goal]:
     if ours.cpu and minio.cpu:
         cost = ours.cpu / minio.cpu
         yield _goal(ours, "at most 0.8x the CPU time of minio", f"{cost:.2f}x", reached=cost <= 0.8)
-    ratio, share = ours.ahead(minio) or 0.0, ours.value / disk.value if disk else 0.0
+    ratio = ours.ahead(minio) or 0.0
+    share = ours.value / disk.value if disk else 0.0
     result = f"{ratio:.2f}x, {share:.0%} of the disk" if disk else f"{ratio:.2f}x"
     yield _goal(ours, "at least 1.2x minio or 90% of the disk", result, reached=ratio >= 1.2 or share >= 0.9)
 
@@ -187,7 +190,8 @@ def _direct_writes(part: Found) -> Iterator[Goal]:
         first = part.get(other.case)
         if first and first is not other and first.cpu and other.cpu:
             direct, cached = (first, other) if other.server.endswith("write_size=0") else (other, first)
-            rate, cost = direct.value / cached.value, direct.cpu / cached.cpu
+            rate = direct.value / cached.value
+            cost = direct.cpu / cached.cpu
             limit = "direct writes have 1.2x the rate or 0.8x the CPU time of the page cache"
             result = f"{rate:.2f}x the rate, {cost:.2f}x the CPU time"
             yield _goal(direct, limit, result, reached=rate >= 1.2 or cost <= 0.8)
@@ -258,7 +262,8 @@ def _backups(part: Found) -> Iterator[Goal]:
             yield _goal(ours, "p99 under 2x during a backup", f"{ratio:.2f}x", reached=ratio < 2)
         for case, (limit, stores) in BACKUP_LIMITS.items():
             if ours.case.startswith(case) and ours.server.endswith(stores):
-                goal, result = f"under {limit} {ours.unit} for {ours.server}", f"{ours.value:.3g} {ours.unit}"
+                goal = f"under {limit} {ours.unit} for {ours.server}"
+                result = f"{ours.value:.3g} {ours.unit}"
                 yield _goal(ours, goal, result, reached=ours.value < limit)
 
 

@@ -17,7 +17,8 @@ from tests.support.server import ServerProcess
 
 @pytest.mark.ci
 def test_filled_store_is_sealed_counted_and_intact(tmp_path):
-    bodies, database = {"empty": b"", "equal": b"text", "random": b"text"}, tmp_path / "data" / "metadata.db"
+    bodies = {"empty": b"", "equal": b"text", "random": b"text"}
+    database = tmp_path / "data" / "metadata.db"
     server = ServerProcess(tmp_path).start()
     try:
         for bucket, body in bodies.items():

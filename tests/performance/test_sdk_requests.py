@@ -37,7 +37,9 @@ class Recorder(ThreadingHTTPServer):
 
     def __init__(self, authority: Authority | None, status: int, length: int) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.authority, self.status, self.length = authority, status, length
+        self.authority = authority
+        self.status = status
+        self.length = length
         self.requests: list[tuple[str, Any, bytes]] = []
         self.paths: list[str] = []
         if authority:
@@ -99,14 +101,16 @@ def crc32(content: bytes) -> str:
 
 def decode_chunks(body: bytes) -> tuple[bytes, int, str]:
     """The content of an aws-chunked body, its number of chunk signatures, and its trailer."""
-    content, signatures = b"", 0
+    content = b""
+    signatures = 0
     while True:
         line, _, body = body.partition(b"\r\n")
         length, _, signature = line.partition(b";chunk-signature=")
         signatures += len(signature) == 64
         if not (count := int(length, 16)):
             return content, signatures, body.decode().strip()
-        content, body = content + body[:count], body[count + 2 :]
+        content = content + body[:count]
+        body = body[count + 2 :]
 
 
 @pytest.mark.parametrize("name", [name for name in REQUESTS if name != "MIXED"])

@@ -49,7 +49,8 @@ def run(
     """Send ``requests`` repeatedly, or each ``once``, for at most ``seconds`` (rounded up)."""
     threads = min(connections, max(1, (os.cpu_count() or 1) // 4))
     with tempfile.TemporaryDirectory(prefix="bleepstore-wrk-") as folder:
-        lines, content = Path(folder, "requests"), Path(folder, "body")
+        lines = Path(folder, "requests")
+        content = Path(folder, "body")
         lines.write_text("".join(f"{r.method} {r.target}\n" for r in requests))
         if body is not None:
             content.write_bytes(body)

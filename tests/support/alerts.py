@@ -22,9 +22,12 @@ class AlertReceiver(ThreadingHTTPServer):
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
-        self.status, self.body = 200, None
+        self.status = 200
+        self.body = None
         self.status_for = lambda message: self.status
-        self.messages, self.headers, self.heartbeats = [], [], []
+        self.messages = []
+        self.headers = []
+        self.heartbeats = []
 
     def handle_error(self, request, client_address):
         """Servers that stop cut their connections."""

@@ -22,7 +22,10 @@ class AwsCli:
     """``aws s3api`` for one bucket."""
 
     def __init__(self, program: Path, server: ServerProcess, folder: Path, bucket: str) -> None:
-        self.program, self.url, self.folder, self.bucket = program, server.url, folder, bucket
+        self.program = program
+        self.url = server.url
+        self.folder = folder
+        self.bucket = bucket
         self.environment = {
             **os.environ,
             "HOME": str(folder),

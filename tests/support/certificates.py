@@ -50,7 +50,8 @@ class Authority:
         )
         made.ca.write_bytes(ca.public_bytes(serialization.Encoding.PEM))
         made.certificate.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
-        form, plain = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        form = serialization.PrivateFormat.PKCS8
+        plain = serialization.NoEncryption()
         made.key.write_bytes(key.private_bytes(serialization.Encoding.PEM, form, plain))
         made.key.chmod(0o600)
         return made
@@ -63,7 +64,8 @@ def _name(common: str) -> x509.Name:
 def _certificate(
     subject: x509.Name, key: rsa.RSAPublicKey, issuer: x509.Name, issuer_key: rsa.RSAPublicKey
 ) -> x509.CertificateBuilder:
-    now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)
+    now = datetime.datetime.now(datetime.UTC)
+    day = datetime.timedelta(days=1)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)

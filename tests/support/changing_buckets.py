@@ -54,7 +54,8 @@ def fill(s3: Any) -> dict[str, bytes]:
 def changes(s3: Any, objects: dict[str, bytes]) -> Iterator[dict[str, bytes]]:
     """Replace, delete and create objects of the source in turn. Yields its objects after each request."""
     for number in range(1, 10**9):
-        key, objects = KEYS[-5 * number % len(KEYS)], dict(objects)
+        key = KEYS[-5 * number % len(KEYS)]
+        objects = dict(objects)
         if number % 5 == 0 and objects.pop(key, None):
             s3.delete_object(Bucket=SOURCE, Key=key)
         else:
@@ -65,7 +66,8 @@ def changes(s3: Any, objects: dict[str, bytes]) -> Iterator[dict[str, bytes]]:
 
 def contents(server: ServerProcess, bucket: str, snapshot: str | None = None) -> dict[str, bytes]:
     """The objects of a bucket, or of one of its snapshots."""
-    s3, headers = server.client(), {"X-Tigris-Snapshot-Version": snapshot} if snapshot else {}
+    s3 = server.client()
+    headers = {"X-Tigris-Snapshot-Version": snapshot} if snapshot else {}
     s3.meta.events.register("before-call", lambda params, **_: params["headers"].update(headers))
     keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", ())]
     return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys}

@@ -47,12 +47,14 @@ def run_command(
     ``env`` is the whole environment. Variables that Python reads at its start have no effect.
     ``prelude`` is Python that the forked process runs first, and ``warm`` the process that forks it.
     """
-    words, environ = [*map(str, arguments)], dict(environment() if env is None else env)
+    words = [*map(str, arguments)]
+    environ = dict(environment() if env is None else env)
     if "BLEEPSTORE_COMMAND" in os.environ and warm is None:
         line = [*command(), *words]
         return subprocess.run(line, env=environ, cwd=cwd, capture_output=True, text=True, timeout=timeout)
     with tempfile.TemporaryDirectory() as folder:
-        output, errors = Path(folder, "output"), Path(folder, "errors")
+        output = Path(folder, "output")
+        errors = Path(folder, "errors")
         output.touch()
         errors.touch()
         warm = warm or shared_warm(prelude)

@@ -11,8 +11,10 @@ from botocore.exceptions import ClientError
 
 from tests.support.server import ServerProcess
 
-KIB, MIB = 1024, 1024 * 1024
-KEY, OTHER_KEY = bytes(range(32)), bytes(range(1, 33))
+KIB = 1024
+MIB = 1024 * 1024
+KEY = bytes(range(32))
+OTHER_KEY = bytes(range(1, 33))
 ARN = "arn:aws:kms:us-east-1:000000000000:key/"
 MODES = {
     "plain": {},

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from urllib.parse import quote, urlsplit
 
-USER, PASSWORD = "proxy-user", "p@ss/w0rd"
+USER = "proxy-user"
+PASSWORD = "p@ss/w0rd"
 AUTHORIZATION = b"Basic " + b64encode(f"{USER}:{PASSWORD}".encode())
 
 

@@ -121,7 +121,8 @@ class Jobs:
     def report(self, job):
         """The rows of the report as dictionaries by the names of its schema, with decoded keys."""
         manifest = json.loads(self.server.read(REPORTS, f"done/job-{job}/manifest.json"))
-        names, rows = manifest["ReportSchema"].split(", "), []
+        names = manifest["ReportSchema"].split(", ")
+        rows = []
         assert names[4:6] == ["ErrorCode", "HTTPStatusCode"]
         names[4:6] = "HTTPStatusCode", "ErrorCode"  # AWS's rows differ from its schema in this way
         for result in manifest["Results"]:
@@ -134,7 +135,8 @@ class Jobs:
         job = self.create(operation, objects, **more)
         described = self.wait(job)
         assert described["Status"] == "Complete", described
-        rows, progress = self.report(job), described["ProgressSummary"]
+        rows = self.report(job)
+        progress = described["ProgressSummary"]
         assert progress["TotalNumberOfTasks"] == len(rows)
         assert progress["NumberOfTasksFailed"] == sum(row["TaskStatus"] == "failed" for row in rows)
         return {row["Key"]: row["ErrorCode"] for row in rows}

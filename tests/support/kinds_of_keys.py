@@ -21,8 +21,10 @@ NEWER_FIELDS = {
     "PolicyDocument": policy(READ_OPEN),
 }
 """Parameters of AddAccessKey that need feature level 12."""
-ALL, NARROWED = ("", ""), ("", "403 AccessDenied")
-UNKNOWN_KEY, INVALID_TOKEN = ("403 InvalidAccessKeyId",) * 2, ("400 InvalidToken",) * 2
+ALL = ("", "")
+NARROWED = ("", "403 AccessDenied")
+UNKNOWN_KEY = ("403 InvalidAccessKeyId",) * 2
+INVALID_TOKEN = ("400 InvalidToken",) * 2
 """Results of :func:`reads`."""
 KEYS = {"generated": ALL, "chosen": ALL, "limited": NARROWED}
 USER_SESSIONS = {"session of chosen": NARROWED, "session of limited": NARROWED}
@@ -40,7 +42,8 @@ def create_objects(url: str) -> None:
 
 def create_user(url: str) -> KeyPair:
     """A user with all rights in S3, and a generated key."""
-    iam, name = connect(url, "iam", FIRST), f"user-{secrets.token_hex(4)}"
+    iam = connect(url, "iam", FIRST)
+    name = f"user-{secrets.token_hex(4)}"
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="rights", PolicyDocument=policy(allow("s3:*")))
     key = iam.create_access_key(UserName=name)["AccessKey"]
@@ -50,7 +53,8 @@ def create_user(url: str) -> KeyPair:
 def create_keys(url: str) -> dict[str, KeyPair]:
     """The keys and sessions of :data:`WORKING`."""
     generated = create_user(url)
-    user, secret = generated.user, NEWER_FIELDS["SecretAccessKey"]
+    user = generated.user
+    secret = NEWER_FIELDS["SecretAccessKey"]
     chosen = add_access_key(url, FIRST, UserName=user, AccessKeyId=f"key-of-{user}", SecretAccessKey=secret)
     limited = add_access_key(url, FIRST, UserName=user, **NEWER_FIELDS)
     return {

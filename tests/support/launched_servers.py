@@ -103,7 +103,8 @@ def _servers_in(place: Path) -> Iterator[Callable[..., Server]]:
         folder.mkdir()
         kept = {k: v for k, v in os.environ.items() if not k.startswith(("BLEEPSTORE_", "MINIO_"))}
         kept["BLEEPSTORE_METADATA_DURABILITY"] = "relaxed"  # no test simulates a power failure
-        command, variables = ["serve", "--port", str(port), *arguments], {**kept, **(environ or {})}
+        command = ["serve", "--port", str(port), *arguments]
+        variables = {**kept, **(environ or {})}
         with (folder / "out").open("w") as out, (folder / "err").open("w") as err:
             if not through:
                 inside = INSIDE.format(folder=str(folder))

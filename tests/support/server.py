@@ -150,7 +150,8 @@ class ServerProcess:
         self.log.write_bytes(b"")
         is_forked = self.forked and not (self.code or self.python)
         if is_forked and (self.warm or "BLEEPSTORE_COMMAND" not in os.environ):
-            storage, metadata = self.settings.get("storage", {}), self.settings.get("metadata", {})
+            storage = self.settings.get("storage", {})
+            metadata = self.settings.get("metadata", {})
             imported = [*CHOSEN.get(storage.get("backend"), ()), *CHOSEN.get(metadata.get("engine"), ())]
             self.process = fork(self.log, arguments, self.environ, self.prelude, self.warm, imported)
             return

@@ -16,10 +16,12 @@ from tests.support.waiting import PATIENCE, wait_for
 
 
 def call(server, method, *path, **arguments):
-    account, tls = getattr(server, "accounts", [FIRST])[0], None
+    account = getattr(server, "accounts", [FIRST])[0]
+    tls = None
     if server.url.startswith("https:"):  # tests also have servers whose certificate has ended
         tls = ssl.create_default_context()
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        tls.check_hostname = False
+        tls.verify_mode = ssl.CERT_NONE
     region = getattr(server, "region", "us-east-1")
     connection = BlockingClient(server.url, account.access_key, Secret(account.secret_key), region, tls)
     with closing(connection) as client:
@@ -49,7 +51,8 @@ def wait_until_resolved(server, kind=None, timeout=PATIENCE):
 
 
 def _wait_for_problems(server, kind, timeout, *, exists):
-    last, matching = None, []
+    last = None
+    matching = []
 
     def is_met():
         nonlocal last, matching

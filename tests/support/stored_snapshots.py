@@ -22,7 +22,8 @@ class OpenStore:
     """Names of buckets can be ``BUCKET@NAME``."""
 
     def __init__(self, services: Any) -> None:
-        self.services, self.metadata = services, services.metadata
+        self.services = services
+        self.metadata = services.metadata
 
     async def apply(self, kind: type, **values: Any) -> Any:
         return await self.metadata.apply(kind(**self.services.stamp(), **values))
@@ -57,7 +58,8 @@ class OpenStore:
             assert await self.apply(DropRows, target=target, rows=10_000)
 
     async def read(self, name: str) -> dict[str, bytes]:
-        bucket, objects = await self.bucket(name), {}
+        bucket = await self.bucket(name)
+        objects = {}
         async for entry in all_rows(self.services, bucket):
             _, record = await self.metadata.object(bucket.name, entry.key, data=True)
             objects[entry.key] = b"".join([piece async for piece in self.services.objects.read(record)])

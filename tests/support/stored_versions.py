@@ -76,7 +76,8 @@ def create_bucket(s3: Any) -> None:
 
 def write(s3: Any, key: str, mode: str, shape: str, seed: object = None) -> Version:
     seed = secrets.token_hex(8) if seed is None else seed
-    parts, at = [content(size, seed) for size in SHAPES[shape]], {"Bucket": BUCKET, "Key": key}
+    parts = [content(size, seed) for size in SHAPES[shape]]
+    at = {"Bucket": BUCKET, "Key": key}
     if len(parts) == 1:
         reply = s3.put_object(**at, Body=parts[0], **MODES[mode])
     else:

@@ -12,7 +12,8 @@ T = TypeVar("T")
 
 PATIENCE = 120.0
 """The timeout in seconds for anything that a test awaits. It only ends tests that would hang."""
-SHORTEST_PAUSE, LONGEST_PAUSE = 0.001, 0.05
+SHORTEST_PAUSE = 0.001
+LONGEST_PAUSE = 0.05
 
 Awaited = str | Callable[[], object]
 """The text for the error. A function is called after the timeout, so it can describe the last state."""

@@ -44,7 +44,8 @@ def warm_program(program: Path, *imported: str) -> Iterator[Path]:
     assert program.exists(), f"{program} is missing"
     python = program.with_name("python")
     with tempfile.TemporaryDirectory() as folder:
-        client, address = Path(folder, program.name), str(Path(folder, "socket"))
+        client = Path(folder, program.name)
+        address = str(Path(folder, "socket"))
         client.write_text(CLIENT.format(python=python, address=address))
         client.chmod(0o755)
         with (

@@ -212,7 +212,8 @@ async def test_two_servers_in_one_process_stop_independently(tmp_path):
     plugins = discover()
     running = []
     for name in ("one", "two"):
-        ends, ready = Ends(), asyncio.Event()
+        ends = Ends()
+        ready = asyncio.Event()
         sockets = bind("127.0.0.1", 0)
         port = sockets[0].getsockname()[1]
         configured = settings(tmp_path / name, server=ServerSettings(port=port), buckets=(f"in-{name}",))

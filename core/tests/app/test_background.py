@@ -129,7 +129,8 @@ async def test_task_of_a_node_without_the_others_starts_again_without_an_error(c
 
 
 async def test_stop_cancels_running_tasks_and_is_idempotent():
-    started, ended = asyncio.Event(), asyncio.Event()
+    started = asyncio.Event()
+    ended = asyncio.Event()
 
     async def work(services: Any) -> None:
         started.set()

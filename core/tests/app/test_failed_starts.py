@@ -96,7 +96,8 @@ async def test_failing_hook_refuses_to_start_with_plugin_name(tmp_path, where):
 
 
 async def test_failing_stop_hook_is_logged_and_other_plugins_are_stopped(tmp_path, caplog):
-    plugin, other = Broken("stop"), Broken("nothing")
+    plugin = Broken("stop")
+    other = Broken("nothing")
     plugins = with_plugin(plugin)
     plugins.manager.register(other, "another")
     async with started(create_app(settings(tmp_path), plugins)):

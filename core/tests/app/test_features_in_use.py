@@ -31,7 +31,8 @@ NEWER = {name for kinds in ADDED.values() for name in kinds.get("operation", "")
 
 def use_all_features(s3):
     """Give the bucket ``used`` every configuration, and an object with an annotation."""
-    used, arn = {"Bucket": "used"}, "arn:aws:s3:::plain"
+    used = {"Bucket": "used"}
+    arn = "arn:aws:s3:::plain"
     s3.create_bucket(**used, ObjectLockEnabledForBucket=True)
     s3.create_bucket(Bucket="copies", ObjectLockEnabledForBucket=True)
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
@@ -72,7 +73,8 @@ def use_all_features(s3):
 
 async def refused_names(server, copy):
     """The operations and sections that no plugin may replace in a copy of the server's store."""
-    source, target = sqlite3.connect(f"{server._folder}/data/metadata.db"), sqlite3.connect(copy)
+    source = sqlite3.connect(f"{server._folder}/data/metadata.db")
+    target = sqlite3.connect(copy)
     source.backup(target)
     source.close()
     target.close()

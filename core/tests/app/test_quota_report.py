@@ -33,8 +33,10 @@ async def test_start_reports_exceeded_quotas(tmp_path: Path, caplog: pytest.LogC
         return f"{level}: {'; '.join(found)}"
 
     app = await start()
-    metadata, stamp = app.services.metadata, {"id": "1", "at": 1}
-    full, roomy = await metadata.bucket("full"), await metadata.bucket("roomy")
+    metadata = app.services.metadata
+    stamp = {"id": "1", "at": 1}
+    full = await metadata.bucket("full")
+    roomy = await metadata.bucket("roomy")
     for number in range(10):
         put = {"bucket": full.id, "key": str(number), "properties": ObjectProperties(owner=full.owner)}
         await metadata.apply(CommitObject(**stamp, **put, content=Content(size=0), etag="e"))

@@ -223,7 +223,8 @@ def api_of(reply, x):
 
 
 def application(data: Path, *, resolves=False, buckets=(), disabled=(), **server):
-    plugin, plugins = Extra(resolves=resolves), discover(disabled)
+    plugin = Extra(resolves=resolves)
+    plugins = discover(disabled)
     plugins.manager.register(plugin, "extra")
     settings = Settings(
         buckets=buckets,

@@ -47,7 +47,9 @@ class Rounds:
 
 @asynccontextmanager
 async def measured_rounds() -> AsyncIterator[Rounds]:
-    rounds, run_once = Rounds(), base_events.BaseEventLoop._run_once  # type: ignore[attr-defined]
+    # type: ignore[attr-defined]
+    rounds = Rounds()
+    run_once = base_events.BaseEventLoop._run_once
 
     def measured(loop: Any) -> None:
         begun = time.thread_time()

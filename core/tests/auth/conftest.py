@@ -62,11 +62,14 @@ def request(
     """The exchange for a request with these headers."""
     x = Exchange()
     path, _, query = target.partition("?")
-    x.method, x.raw_path, x.raw_query = method, path, query
+    x.method = method
+    x.raw_path = path
+    x.raw_query = query
     x.query = parse_query(query)
     x.headers = {name.lower(): value.strip(" \t") for name, value in (headers or {}).items()}
     x.host = x.headers.get("host", "")
-    x.client, x.now = "127.0.0.1", now
+    x.client = "127.0.0.1"
+    x.now = now
     settings = Settings(auth=AuthSettings(acls=acls))
     x.services = SimpleNamespace(  # type: ignore[assignment]
         shared={},

@@ -19,7 +19,9 @@ from built_in_operations import ROWS
 
 pytestmark = pytest.mark.anyio
 
-OWNER, WRITER, STRANGER = "bucket's owner", "object's owner", "stranger"
+OWNER = "bucket's owner"
+WRITER = "object's owner"
+STRANGER = "stranger"
 ROW = {row.name: row for row in ROWS}
 BUILT = {row.name for row in ROWS if row.handler is not None}
 

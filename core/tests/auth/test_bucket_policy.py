@@ -47,7 +47,8 @@ def decide(accounts, ask):
         related: tuple[str, ...] = (),
     ) -> Decision:
         x = ask("GET", target, headers, operation=operation)
-        x.client, x.scheme = client, scheme
+        x.client = client
+        x.scheme = scheme
         identity = ANONYMOUS
         if who is not None:
             identity = Identity(account=accounts.credentials(who)[0], access_key=who, signature=signature)

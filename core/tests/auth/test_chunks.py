@@ -104,7 +104,8 @@ async def test_malformed_chunk_signature_does_not_match(signature: bytes) -> Non
 
 async def test_trailers_continue_the_signatures_of_their_body() -> None:
     lines = hashlib.sha256(b"x-amz-checksum-crc32:AAAAAA==\n").digest()
-    one, other = signer(), signer()
+    one = signer()
+    other = signer()
     for running, chunks in ((one, CHUNKS), (other, CHUNKS[:2])):
         frames(running, chunks)
     assert one.trailer(lines) == one.trailer(lines) != other.trailer(lines)

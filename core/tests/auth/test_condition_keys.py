@@ -63,7 +63,8 @@ def alice(**tags: str) -> User:
 
 
 def test_account_condition_keys_have_account_numbers(accounts, holds):
-    first, third = accounts.first.number, accounts.by_id("the third").number
+    first = accounts.first.number
+    third = accounts.by_id("the third").number
     assert holds({"StringEquals": {"aws:PrincipalAccount": first}})
     assert holds({"StringEquals": {"aws:PrincipalAccount": first}}, user=alice())
     assert holds({"StringEquals": {"aws:PrincipalAccount": "anonymous"}}, anonymous=True)
@@ -81,7 +82,8 @@ def test_principal_tag_names_are_case_insensitive(holds):
 
 def test_only_presigned_urls_and_forms_have_a_signature_age(holds):
     """The requests are of 2013-05-24 00:00."""
-    date, absent = "20130523T230000Z", {"Null": {"s3:signatureAge": "true"}}
+    date = "20130523T230000Z"
+    absent = {"Null": {"s3:signatureAge": "true"}}
     url = f"/b/k?X-Amz-Date={date}"
     assert holds({"NumericEquals": {"s3:signatureAge": HOUR}}, target=url)
     assert holds({"NumericGreaterThan": {"s3:signatureAge": "600000"}}, target=url)

@@ -38,7 +38,10 @@ class Users:
     """Stores users, and decides about their signed requests."""
 
     def __init__(self, services, authenticator, ask, signed):
-        self.services, self.authenticator, self._ask, self._signed = services, authenticator, ask, signed
+        self.services = services
+        self.authenticator = authenticator
+        self._ask = ask
+        self._signed = signed
         self._secrets = {}
 
     def new(self, name, **fields):
@@ -175,7 +178,8 @@ async def test_policies_of_many_buckets_are_compiled_once(accounts, ask, decoded
     async def bucket_document(bucket, name):
         return policy("*", Principal="*", effect="Deny").encode()
 
-    authorizer, x = PolicyAuthorizer(accounts, acls=True), ask("GET", "/b/k")
+    authorizer = PolicyAuthorizer(accounts, acls=True)
+    x = ask("GET", "/b/k")
     x.services.metadata = SimpleNamespace(bucket_document=bucket_document)
     for number in 2 * list(range(MANY)):
         bucket = SimpleNamespace(id=number, name="b", owner="owner", documents=("policy",))
@@ -185,7 +189,8 @@ async def test_policies_of_many_buckets_are_compiled_once(accounts, ask, decoded
 
 
 async def test_many_buckets_are_cached_up_to_a_size(users, decoded, monkeypatch):
-    metadata, names = users.services.metadata, [f"b{n}" for n in range(1100)]
+    metadata = users.services.metadata
+    names = [f"b{n}" for n in range(1100)]
     for name in names:
         await metadata.apply(
             CreateBucket(**users.services.stamp(), name=name, owner="o", region="r", acl=b"[]")

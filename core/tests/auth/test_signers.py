@@ -113,7 +113,8 @@ async def test_wrong_signatures_do_not_change_the_cache(
     """An access key is not a secret: each presigned URL shows one."""
     monkeypatch.setattr(signer_cache, "MAX_BYTES", 6000)
     assert await authenticator.authenticate(ask("GET", "/b/k", signed("GET", "/b/k")))
-    known, key = dict(authenticator._signers), ("second", "wrong")
+    known = dict(authenticator._signers)
+    key = ("second", "wrong")
     for n in range(10):
         headers = signed("GET", "/b/k", {f"x-amz-meta-{n}": "a"}, key=key)
         target = presigned("GET", "/b/k", {f"h{n}": ""}, key=key)

@@ -41,7 +41,9 @@ async def test_clock_is_compared_in_utc(accounts, ask, zone, monkeypatch):
         headers = {"host": "localhost", "date": date, "authorization": f"AWS third:{signed(text)}"}
         authenticator = SignatureV2(accounts, headers=True)
         x = ask("GET", "/b/k", headers)
-        x.bucket_name, x.key, x.operation = "b", "k", SimpleNamespace(name="GetObject", query=())
+        x.bucket_name = "b"
+        x.key = "k"
+        x.operation = SimpleNamespace(name="GetObject", query=())
         finding = await authenticator.authenticate(x)
     finally:
         monkeypatch.undo()
@@ -55,7 +57,9 @@ async def test_signature_says_whether_a_plus_in_the_path_is_a_space(accounts, as
     headers = {"host": "localhost", "date": date}
     headers["authorization"] = f"AWS third:{signed(f'GET{chr(10) * 3}{date}{chr(10)}/b/{path}')}"
     x = ask("GET", "/b/k+l", headers)
-    x.bucket_name, x.key, x.operation = "b", "k+l", SimpleNamespace(name="GetObject", query=())
+    x.bucket_name = "b"
+    x.key = "k+l"
+    x.operation = SimpleNamespace(name="GetObject", query=())
     finding = await SignatureV2(accounts, headers=True).authenticate(x)
     assert finding.plus_is_space is plus_is_space
 
@@ -64,7 +68,9 @@ def presigned(ask, expires, *, now=1_369_353_600_000):
     """A presigned GET of Version 2 by its ``Expires``."""
     query = urlencode({"AWSAccessKeyId": "third", "Signature": signed(f"GET\n\n\n{expires}\n/b/k")})
     x = ask("GET", f"/b/k?{query}&Expires={quote(expires)}", {"host": "localhost"}, now=now)
-    x.bucket_name, x.key, x.operation = "b", "k", SimpleNamespace(name="GetObject", query=())
+    x.bucket_name = "b"
+    x.key = "k"
+    x.operation = SimpleNamespace(name="GetObject", query=())
     return x
 
 
@@ -92,8 +98,11 @@ async def test_bucket_is_signed_with_a_slash_at_its_end_or_without(accounts, ask
     text = f"GET\n\n\n{date}\n{resource}{query}"
     headers = {"host": "localhost", "date": date, "authorization": f"AWS third:{signed(text)}"}
     x = ask("GET", path + query, headers)
-    x.bucket_name, x.key, x.operation = "b", None, SimpleNamespace(name="ListObjects", query=())
+    x.bucket_name = "b"
+    x.key = None
+    x.operation = SimpleNamespace(name="ListObjects", query=())
     assert await SignatureV2(accounts, headers=True).authenticate(x) is not None
-    x.bucket_name, x.raw_path = "c", path.replace("b", "c")
+    x.bucket_name = "c"
+    x.raw_path = path.replace("b", "c")
     with pytest.raises(S3Error, match="SignatureDoesNotMatch"):
         await SignatureV2(accounts, headers=True).authenticate(x)

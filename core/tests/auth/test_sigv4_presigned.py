@@ -274,7 +274,8 @@ async def test_signed_header_with_another_value_in_the_query_must_be_sent(
 async def test_request_signed_in_headers_has_no_exceptions_of_urls(
     authenticator: Any, ask: Any, signed: Any
 ) -> None:
-    algorithm, target = "x-amz-server-side-encryption-customer-algorithm", "/b/k?x-amz-acl=private"
+    algorithm = "x-amz-server-side-encryption-customer-algorithm"
+    target = "/b/k?x-amz-acl=private"
     headers = signed("PUT", target, {algorithm: "AES256", "x-amz-acl": "private"})
     x = ask("PUT", target, {**headers, algorithm.replace("algorithm", "key"): "key"})
     assert (await refusal(authenticator, x)).code == "AccessDenied"

@@ -43,7 +43,8 @@ def verdict(authenticator: Any, ask: Any, signed: Any, presigned: Any) -> Any:
     async def verdict(
         keys: Credentials, now: int = NOW, *, in_url: bool = False, by: Any = authenticator, client: str = ""
     ) -> Any:
-        pair, token = (keys.access_key, keys.secret_key.reveal()), keys.token.reveal()
+        pair = (keys.access_key, keys.secret_key.reveal())
+        token = keys.token.reveal()
         if in_url:
             target = presigned("GET", f"/b/k?X-Amz-Security-Token={quote(token)}", key=pair)
             x = ask("GET", target, {"host": "localhost"}, now=now)
@@ -108,7 +109,8 @@ async def test_cache_of_sessions_is_bounded(
 
 
 async def test_session_of_the_default_keys_works_only_on_this_machine(verdict: Any) -> None:
-    auth, allows_origin = AuthSettings(), SimpleNamespace()
+    auth = AuthSettings()
+    allows_origin = SimpleNamespace()
     accounts = ConfiguredAccounts(auth)
     guard = DefaultKeyGuard([SignatureV4(accounts, None)], accounts, ServerSettings(), allows_origin)
     keys = session(auth.access_key, auth.secret_key.reveal())
@@ -117,7 +119,9 @@ async def test_session_of_the_default_keys_works_only_on_this_machine(verdict: A
 
 
 def test_encrypted_secret_opens_only_for_its_access_key_and_key_file(tmp_path: Any) -> None:
-    file, other, secret = KeyFile(tmp_path / "key"), KeyFile(tmp_path / "other"), Secret("chosen ü")
+    file = KeyFile(tmp_path / "key")
+    other = KeyFile(tmp_path / "other")
+    secret = Secret("chosen ü")
     encrypted, name = file.encrypt("app", secret, make=True)
     assert other.encrypt("app", secret, make=True)[1] != name
     assert file.encrypt("app", secret, make=True)[0] != encrypted
@@ -136,7 +140,8 @@ async def test_url_of_botocore_with_a_token_is_verified_in_one_step(
     target = presigned("GET", f"/b/k?{token}", key=(keys.access_key, keys.secret_key.reveal()))
     target = target.replace(f"{token}&", "").replace("&X-Amz-Signature=", f"&{token}&X-Amz-Signature=")
     x = ask("GET", target, {"host": "localhost"})
-    x.services.metadata.store_id, x.services.metadata.last_restore = STORE, last_restore
+    x.services.metadata.store_id = STORE
+    x.services.metadata.last_restore = last_restore
     monkeypatch.delattr("bleepstore.auth.signatures.sigv4_verification._verify_all_forms")
     assert (await authenticator.authenticate(x)).identity.session
 

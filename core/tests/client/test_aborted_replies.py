@@ -97,7 +97,8 @@ async def test_invalid_header_is_refused_without_its_value() -> None:
 
 
 async def test_reason_of_a_refused_upload_is_read_after_the_connection_was_reset() -> None:
-    sent, closed = threading.Event(), threading.Event()
+    sent = threading.Event()
+    closed = threading.Event()
 
     def refuse(listening: socket.socket) -> None:
         connection, _ = listening.accept()

@@ -11,7 +11,8 @@ pytestmark = pytest.mark.anyio
 
 async def test_cancelled_caller_waits_for_the_end_of_its_request(monkeypatch):
     monkeypatch.setattr(asgi_transport, "_CANCEL_TIMEOUT", 60)
-    begun, ended = asyncio.Event(), asyncio.Event()
+    begun = asyncio.Event()
+    ended = asyncio.Event()
 
     async def application(scope, receive, send):
         await receive()

@@ -25,7 +25,8 @@ async def stream(*pieces: bytes) -> AsyncIterator[bytes]:
 
 @pytest.mark.full
 async def test_streamed_body_needs_little_memory_both_ways(client: Client) -> None:
-    count, piece = 96, bytes(range(256)) * (MIB // 256)
+    count = 96
+    piece = bytes(range(256)) * (MIB // 256)
     digest = hashlib.sha256()
     tracemalloc.start()
     try:
@@ -68,7 +69,8 @@ async def test_empty_key_does_not_name_the_bucket(client: Client) -> None:
 async def test_listing_in_pages_has_each_folder_and_object_once(client: Client) -> None:
     for key in ("a/1", "a/2", "b", "c/1", "d"):
         await client.put_object("box", key, b"")
-    found, after = [], ""
+    found = []
+    after = ""
     for _ in range(4):
         page = await client.list_objects("box", delimiter="/", after=after, limit=1)
         found += [*page.folders, *(entry.key for entry in page.objects)]
@@ -101,7 +103,8 @@ async def test_old_versions_are_listed_and_read(client: Client) -> None:
     await client.put_object("box", "a/key", b"old")
     await client.put_object("box", "a/key", b"new")
     await client.delete_object("box", "a/key")
-    entries, after = [], ""
+    entries = []
+    after = ""
     for _ in range(3):
         page = await client.list_versions("box", after=after, limit=1)
         entries += page.objects

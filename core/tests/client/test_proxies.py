@@ -26,7 +26,8 @@ def anyio_backend(request: pytest.FixtureRequest) -> tuple[str, dict[str, bool]]
 @pytest.fixture(scope="module", params=["http", "https"])
 def origin(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Origin]:
     """URL and port of a server, and the context that trusts it."""
-    settings, context = {}, None
+    settings = {}
+    context = None
     if request.param == "https":
         files = Authority.issue(tmp_path_factory.mktemp("tls"))
         settings = {"server": {"tls": {"certificate": str(files.certificate), "key": str(files.key)}}}

@@ -122,6 +122,7 @@ async def test_417_without_expect_is_the_reply(data, sent):
 async def test_stream_that_was_read_before_a_417_is_not_repeated(monkeypatch):
     monkeypatch.setattr(http_transport, "CONTINUE_TIMEOUT", 0)
     async with connected() as (peer, transport):
-        peer.refusals, peer.refuses_late = [417], True
+        peer.refusals = [417]
+        peer.refuses_late = True
         assert [await put(transport, LARGE, streamed=True) for _ in range(2)] == [417, 200]
     assert (peer.expectations, peer.accepted) == ([True, False], [LARGE])

@@ -106,7 +106,8 @@ def as_toml(tree, table=()):
             return "[\n" + "".join(f"  {inline(item)},\n" for item in value) + "]"
         return json.dumps(value)
 
-    values, tables = "", ""
+    values = ""
+    tables = ""
     for name, value in tree.items():
         header = ".".join((*table, name))
         if isinstance(value, dict):

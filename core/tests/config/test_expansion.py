@@ -65,7 +65,8 @@ def with_mail(choices):
 
 def test_values_of_every_type_are_expanded(load_text, tmp_path):
     loaded = load_text(EVERY_TYPE, environ=ENVIRON)
-    settings, server = loaded.settings, loaded.settings.server
+    settings = loaded.settings
+    server = loaded.settings.server
     assert (server.port, server.workers, server.http, server.trust_forwarded_host) == (9100, 3, "asgi", True)
     assert (server.domains, server.trusted_proxies) == (("a.example", "b.example"), ("10.0.0.1", "10.0.0.2"))
     assert server.websites == {"www.example": "photos"}

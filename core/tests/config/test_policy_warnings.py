@@ -56,11 +56,9 @@ def test_warnings_about_inline_policy_have_its_lines(load_text, section, name):
 )
 def test_policy_file_keeps_its_statements_and_warnings_have_its_lines(load_text, name, text):
     Path(name).write_text(text)
-    loaded, (first, second), file = (
-        load_text(f"policies: {{p: {name}}}"),
-        lines_of(text),
-        Path(name).absolute(),
-    )
+    loaded = load_text(f"policies: {{p: {name}}}")
+    (first, second) = lines_of(text)
+    file = Path(name).absolute()
     assert json.loads(loaded.settings.policies["p"]) == POLICY
     assert loaded.warnings == (
         f"c.yaml:1: policies.p.Statement[0].Action[1]: {file}:{first}: {UNKNOWN}",

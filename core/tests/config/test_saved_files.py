@@ -6,7 +6,8 @@ import pytest
 from bleepstore.config.loader import load
 from bleepstore.settings import ByteSize, ConfigError
 
-TOML, YAML = "\ufeff[server]\r\nport = 9100\r\n", "\ufeffserver:\r\n  port: 9100\r\n"
+TOML = "\ufeff[server]\r\nport = 9100\r\n"
+YAML = "\ufeffserver:\r\n  port: 9100\r\n"
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])

@@ -121,7 +121,8 @@ def test_documented_example_is_valid_by_the_published_schema(choices):
 
 def test_every_key_of_the_documented_example_is_read(load_text, tmp_path):
     settings = load_text(YAML).settings
-    server, auth = settings.server, settings.auth
+    server = settings.server
+    auth = settings.auth
     assert (server.host, server.port, server.region, server.workers) == ("0.0.0.0", 9100, "eu-west-1", 2)
     assert server.domains == ("s3.example.com", "localhost")
     assert server.tls.certificate == tmp_path / "certificate.pem"

@@ -463,7 +463,8 @@ def tiny(count: int, size: int = 1) -> bytes:
 
 
 async def test_a_body_of_chunks_of_one_byte_is_refused_early(body_of: Any) -> None:
-    raw, taken = tiny(1_000_000), []
+    raw = tiny(1_000_000)
+    taken = []
     headers = {**UNSIGNED_CHUNKS, "x-amz-decoded-content-length": "1000000"}
     body = body_of([raw[at : at + 65536] for at in range(0, len(raw), 65536)], headers)
 

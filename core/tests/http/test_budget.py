@@ -137,7 +137,8 @@ async def test_large_piece_is_reserved_only_with_ample_memory(used: int, size: i
 @pytest.mark.parametrize("end", ["stored", "refused", "client gone"])
 async def test_budget_is_as_before_after_an_upload(serve: Any, end: str) -> None:
     budgets: list[BodyBudget] = []
-    begun, ended = asyncio.Event(), asyncio.Event()
+    begun = asyncio.Event()
+    ended = asyncio.Event()
 
     async def store(x: Exchange) -> Reply:
         budgets.append(wire.state.entry.budget)

@@ -32,7 +32,8 @@ def files():
 
 def start_error(files) -> str:
     """The error of a server that does not run as root, who can read all files."""
-    settings, user = Settings(server=ServerSettings(tls=TlsSettings(**files))), os.geteuid()
+    settings = Settings(server=ServerSettings(tls=TlsSettings(**files)))
+    user = os.geteuid()
     os.seteuid(user or NOBODY)
     try:
         with pytest.raises(StartFailed) as caught:

@@ -36,7 +36,8 @@ def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
 
 async def digest(x: Exchange) -> Reply:
     """Answer with what the body was."""
-    seen, size = hashlib.sha256(), 0
+    seen = hashlib.sha256()
+    size = 0
     async for piece in x.body:
         seen.update(piece)
         size += len(piece)
@@ -204,7 +205,8 @@ async def test_connection_of_a_handler_that_gave_up_a_piece(serve: Any, missing:
 
 async def test_piece_read_from_a_connection_is_not_copied(serve: Any, monkeypatch: Any) -> None:
     """The event loop holds the memory of a read until the connection has processed the read."""
-    taken, take = [], PieceMemory.take
+    taken = []
+    take = PieceMemory.take
 
     def watched(memory: PieceMemory) -> bytes:
         lent = ctypes.c_char.from_buffer(memory.free().obj)  # type: ignore[arg-type]
@@ -226,7 +228,8 @@ async def test_piece_read_from_a_connection_is_not_copied(serve: Any, monkeypatc
 async def test_closed_connection_leaves_nothing_for_the_garbage_collector(
     serve: Any, monkeypatch: Any
 ) -> None:
-    connections, connect = [], HttpProtocol.connection_made
+    connections = []
+    connect = HttpProtocol.connection_made
 
     def watched(connection: HttpProtocol, transport: asyncio.Transport) -> None:
         connections.append(weakref.ref(connection))

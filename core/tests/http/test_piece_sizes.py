@@ -11,7 +11,8 @@ READ = bytes(MIB // 4)
 
 @pytest.mark.parametrize(("size", "expected"), [(32, [1, 4, 4, *[1] * 23]), (31, [1] * 31)])
 async def test_only_upload_has_large_pieces_if_it_is_long_until_another_one_begins(size, expected):
-    budget, left = BodyBudget(MIB), list(range(4 * size))
+    budget = BodyBudget(MIB)
+    left = list(range(4 * size))
 
     async def receive():
         left.pop()

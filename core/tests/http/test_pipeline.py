@@ -73,7 +73,9 @@ class Says(Authorizer):
     """Votes always the same, or by the action."""
 
     def __init__(self, decision: Decision, log: list[str], **by_action: Decision) -> None:
-        self._decision, self._log, self._by_action = decision, log, by_action
+        self._decision = decision
+        self._log = log
+        self._by_action = by_action
 
     async def authorize(self, access: Access) -> Decision:
         self._log.append("authorize")
@@ -84,7 +86,8 @@ class Finds(Authenticator):
     """Finds always the same."""
 
     def __init__(self, finding: Authentication | None, log: list[str]) -> None:
-        self._finding, self._log = finding, log
+        self._finding = finding
+        self._log = log
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         self._log.append("authenticate")
@@ -98,7 +101,9 @@ class Untouched:
         self.authentication = authentication
 
 
-ALLOW, DENY, ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
+ALLOW = Decision.ALLOW
+DENY = Decision.DENY
+ABSTAIN = Decision.ABSTAIN
 
 
 @pytest.fixture
@@ -133,8 +138,13 @@ def run(services: Any) -> Any:
             authorizers=tuple(v if isinstance(v, Authorizer) else Says(v, log) for v in votes),
         )
         x = Exchange()
-        x.services, x.method, x.raw_path, x.raw_query = held, method, path, query
-        x.query, x.headers, x.host = parse_query(query), headers or {}, "localhost"
+        x.services = held
+        x.method = method
+        x.raw_path = path
+        x.raw_query = query
+        x.query = parse_query(query)
+        x.headers = headers or {}
+        x.host = "localhost"
         x.body = Untouched()  # type: ignore[assignment]
         x.bucket = x.object = x.upload = x.source = None
         pipeline = Pipeline(held, table, Addressing(("localhost",)), wrappers)
@@ -371,10 +381,14 @@ async def test_other_api_without_lease_catches_up_for_a_write_or_calls_nothing_m
         def error(self, fault: Exception, x: Exchange) -> S3Error:
             return fault if isinstance(fault, S3Error) else S3Error("SlowDown")
 
-    x, metadata = Exchange(), Bucket([])
+    x = Exchange()
+    metadata = Bucket([])
     metadata.has_lease = has_lease
     x.services = replace(services(Settings()), metadata=metadata, authenticators=())
-    x.method, x.headers, x.body = "POST", {}, Untouched()  # type: ignore[assignment]
+    # type: ignore[assignment]
+    x.method = "POST"
+    x.headers = {}
+    x.body = Untouched()
     assert await code_of(Api().answer(x)) == code
     assert bool(attempts) == waits
 
@@ -498,7 +512,11 @@ NO_MISTAKE_OF_THE_CLIENT = (Reason.HELD, Reason.RESERVATION_LOST, Reason.NOT_FOR
 )
 def test_every_fault_is_an_error_of_s3(fault: Exception, code: str | None, status: int | None) -> None:
     x = Exchange()
-    x.method, x.bucket_name, x.key, x.query, x.request_id = "GET", "b", "k", {}, "ID"
+    x.method = "GET"
+    x.bucket_name = "b"
+    x.key = "k"
+    x.query = {}
+    x.request_id = "ID"
     x.operation = Operation(name="Op", method="GET", scope=Scope.BUCKET, permission=READ)
     x.services = SimpleNamespace(shared={}, objects=SimpleNamespace(is_watched=False))
     error = s3_error(fault, x)

@@ -46,7 +46,8 @@ async def test_server_keeps_signal_handlers_and_loggers_and_closes_its_socket(ca
         handlers = [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)]
         return [*handlers, *((logger.level, logger.propagate, list(logger.handlers)) for logger in loggers)]
 
-    before, listening = state(), socket.create_server(("127.0.0.1", 0))
+    before = state()
+    listening = socket.create_server(("127.0.0.1", 0))
     async with new_server(grace=0).listening([listening]):
         assert state() == before
     assert listening.fileno() == -1

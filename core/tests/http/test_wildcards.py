@@ -73,7 +73,8 @@ def test_time_grows_with_the_text_and_not_with_its_square(kind):
     """Sixteen times the text and the pattern: to try every place would take 256 times as long."""
 
     def spent(size: int) -> float:
-        pattern, text = Wildcard(PATTERNS[kind](size)), "a" * size
+        pattern = Wildcard(PATTERNS[kind](size))
+        text = "a" * size
         assert not pattern.matches(text)
         least = 1.0
         for _ in range(20):

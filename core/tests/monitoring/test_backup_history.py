@@ -39,7 +39,8 @@ def problem_ids(*runs_of_nodes):
     return [problem.id for node in with_backup_problems(nodes) for problem in node.problems]
 
 
-OVERDUE, FAILED = ["backup-overdue"], ["backup-failed:/mnt/b"]
+OVERDUE = ["backup-overdue"]
+FAILED = ["backup-failed:/mnt/b"]
 WORKDAYS = [run(3 + day) for day in range(12) if day % 7 < 5]
 DATED = [run(day, f"/mnt/b/{day}") for day in range(2, 40)]
 CASES = {

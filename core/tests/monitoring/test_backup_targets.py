@@ -12,7 +12,9 @@ from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
 from bleepstore.settings import Settings
 
-URL, MINUTE, DAY = "s3://offsite/store", 60_000, 1440
+URL = "s3://offsite/store"
+MINUTE = 60_000
+DAY = 1440
 COMMAND = f"bleepstore backup /data {URL} --key-file /key"
 OVERDUE, FAILED, DAMAGED = ([f"backup-{kind}:{URL}"] for kind in ("overdue", "failed", "damaged"))
 

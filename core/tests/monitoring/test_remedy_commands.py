@@ -59,7 +59,8 @@ def fault(parser: ArgumentParser, written: str) -> str:
 
 
 def test_commands_of_all_remedies_are_complete():
-    commands, parser = sorted(set(written_commands())), parser_of(None)
+    commands = sorted(set(written_commands()))
+    parser = parser_of(None)
     assert len(commands) > 40
     faults = {(name, written): fault(parser, written) for name, written in commands}
     report = "\n".join(f"{name}: {written}: {text}" for (name, written), text in faults.items() if text)
@@ -71,7 +72,8 @@ def actions(parser: ArgumentParser) -> list[ArgumentParser]:
 
 
 def test_commands_of_features_get_and_accept_config_and_endpoint():
-    commands, parser = PrintedCommands(config="b.yaml", endpoint="http://b"), parser_of(None)
+    commands = PrintedCommands(config="b.yaml", endpoint="http://b")
+    parser = parser_of(None)
     names = {spec.parent or spec.name for feature in FEATURES for spec in feature.commands}
     names -= {"conformance", "plugin"}  # these tools use no configuration
     assert {"admin", "undo"} < names

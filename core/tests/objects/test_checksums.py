@@ -111,12 +111,14 @@ def test_importing_loads_no_checksum_library() -> None:
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME"])
 @given(size=st.integers(0, 200_000), cut=st.integers(0, 200_000), seed=st.integers())
 def test_crcs_equal_those_of_the_sdks(algorithm: str, size: int, cut: int, seed: int) -> None:
-    data, size = random.Random(seed).randbytes(size), ALGORITHMS[algorithm].digest_size
+    data = random.Random(seed).randbytes(size)
+    size = ALGORITHMS[algorithm].digest_size
 
     def of_sdk(piece: bytes) -> str:
         return base64.b64encode(getattr(crt, algorithm.lower())(piece).to_bytes(size)).decode()
 
-    pieces, running = (data[:cut], data[cut:]), checksummer(algorithm)
+    pieces = (data[:cut], data[cut:])
+    running = checksummer(algorithm)
     for piece in pieces:
         running.update(piece)
     assert running.base64() == of_sdk(data)

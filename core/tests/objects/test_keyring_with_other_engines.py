@@ -55,7 +55,9 @@ async def test_rotate_without_iam_seq_changes_the_key_of_other_processes(engine:
 
 
 async def test_rotate_on_a_node_that_is_behind_wraps_all_keys(engine: Engine, tmp_path: Path) -> None:
-    file, old, new = tmp_path / "root.key", new_key(), new_key()
+    file = tmp_path / "root.key"
+    old = new_key()
+    new = new_key()
     write_key_file(file, old, replace=False)
     keyring = keyring_of(engine, file)
     ids = [await keyring.current(kms_key) for kms_key in ("", "arn")]

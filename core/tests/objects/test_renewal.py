@@ -14,7 +14,8 @@ class Node:
     """The metadata of a node that is behind, and gets a newer row when it waits for the log."""
 
     def __init__(self, row: Any, newer: Any) -> None:
-        self.row, self.newer = row, newer
+        self.row = row
+        self.newer = newer
 
     async def current(self) -> None:
         self.row = self.newer
@@ -27,10 +28,8 @@ BUCKET = BucketRecord(id=1, name="bucket", owner="", region="", created=0)
 
 
 def record(seq: int) -> ObjectRecord:
-    place, content = (
-        {"bucket": 1, "key": "key", "version": None},
-        {"size": 1, "etag": "", "blob": f"blob-{seq}"},
-    )
+    place = {"bucket": 1, "key": "key", "version": None}
+    content = {"size": 1, "etag": "", "blob": f"blob-{seq}"}
     return ObjectRecord(**place, **content, seq=seq, modified=0, properties=ObjectProperties(owner=""))
 
 

@@ -28,7 +28,8 @@ WEBHOOK = {"MINIO_NOTIFY_WEBHOOK_ENABLE_A": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT
 @pytest.fixture
 def warnings(tmp_path):
     def warnings(text="", environ=None, disabled=()):
-        plugins, path = discover(disabled, KERNEL), tmp_path / "c.yaml"
+        plugins = discover(disabled, KERNEL)
+        path = tmp_path / "c.yaml"
         path.write_text(text)
         choices = Choices.of(plugins.manager.hook, unmet_features=plugins.unmet_features)
         lines = load(path, environ=environ or {}, choices=choices).warnings

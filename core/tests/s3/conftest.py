@@ -205,7 +205,9 @@ async def house(
         await engine.start()
         stack.push_async_callback(engine.stop)
         settings = Settings(storage=StorageSettings(inline_limit=inline_limit))
-        accounts, storage, ids = ConfiguredAccounts(settings.auth), Fragile(), iter(range(10**6))
+        accounts = ConfiguredAccounts(settings.auth)
+        storage = Fragile()
+        ids = iter(range(10**6))
         anybody = Anybody(replace(accounts.first, is_administrator=False))  # no rights to other accounts
 
         def new_id() -> str:

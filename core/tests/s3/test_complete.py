@@ -33,7 +33,8 @@ async def test_upload_that_ended_during_completion_answers_with_its_outcome(
     house, upload, monkeypatch, method, body, status
 ):
     """Wire trap 41: a client that repeats the request too soon gets the result of the first."""
-    read_parts, first = house.engine.parts, []
+    read_parts = house.engine.parts
+    first = []
 
     async def parts(segments, **page):
         if not first:

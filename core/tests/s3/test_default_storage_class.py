@@ -108,7 +108,8 @@ async def test_renamed_object_keeps_its_class(house):
 
 async def test_report_of_the_server_gets_the_default(house):
     await set_default(house)
-    services, bucket = house.services, await house.engine.bucket("bucket")
+    services = house.services
+    bucket = await house.engine.bucket("bucket")
     await services.objects.put(bucket, "log", b"line", **services.stamp(), content_type="text/plain")
     assert await class_of(house, "log") == TIERING
 

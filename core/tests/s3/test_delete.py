@@ -93,7 +93,9 @@ async def test_delete_objects_body_is_read_where_an_authorizer_is_undecided(stra
 
 async def test_event_loop_runs_between_groups_of_deleted_keys(house: Any) -> None:
     names = [f"k{n}" for n in range(20 * GROUP_SIZE)]
-    waiting, most, order = 0, 0, []
+    waiting = 0
+    most = 0
+    order = []
     apply = house.engine.apply
 
     async def counted(command: Command) -> Any:
@@ -124,7 +126,8 @@ async def test_event_loop_runs_between_slow_policy_checks_of_delete_objects(
 ) -> None:
     """The policies of a user can also take milliseconds for each key."""
     monkeypatch.setattr(turns, "MAX_TURN", 0.0)
-    most, asked = 0, 0
+    most = 0
+    asked = 0
 
     class Counting(Authorizer):
         async def authorize(self, access: Any) -> Decision:

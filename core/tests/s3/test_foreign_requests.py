@@ -61,7 +61,9 @@ async def test_each_header_that_the_table_can_refuse_is_noticed(house, name):
     """The check for each request knows only parts of the names."""
     values = {SNOWBALL: "true", REPLICATION_STATUS: "REPLICA", "accept": "application/json"}
     x = house.exchange()
-    x.method, x.query, x.operation = "PUT", {}, ROWS[0]
+    x.method = "PUT"
+    x.query = {}
+    x.operation = ROWS[0]
     x.headers = {name.replace("*", "future"): values.get(name, "1")}
     noticed = []
     for x.bucket_name, x.key in ((None, None), ("bucket", None), ("bucket", "key")):

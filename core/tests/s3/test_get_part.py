@@ -14,7 +14,9 @@ pytestmark = pytest.mark.anyio
 
 class Upload:
     def __init__(self, house, id):
-        self.house, self.id, self.path = house, id, f"/bucket/key?uploadId={id}"
+        self.house = house
+        self.id = id
+        self.path = f"/bucket/key?uploadId={id}"
         self.bodies = {}
 
     async def put(self, number, body):

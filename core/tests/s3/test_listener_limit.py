@@ -10,13 +10,16 @@ from bleepstore.s3.listeners.listener_limit import (
     ListenerLimit,
 )
 
-BUSY, QUIET, OTHER = ("first", "busy"), ("first", "quiet"), ("second", "")
+BUSY = ("first", "busy")
+QUIET = ("first", "quiet")
+OTHER = ("second", "")
 MIB = 1024 * 1024
 
 
 class Listener:
     def __init__(self, limit, holder, size=0):
-        self._limit, self.has_ended = limit, False
+        self._limit = limit
+        self.has_ended = False
         limit.add(self, holder)
         limit.hold(self, size)
 

@@ -72,7 +72,8 @@ def exchange(page: Listing[ObjectEntry], query: dict[str, str]) -> SimpleNamespa
     async def listed(*_: object, **__: object) -> Listing[ObjectEntry]:
         return page
 
-    metadata, shared = SimpleNamespace(list_objects=listed), {Registry: Registry(tuple)}
+    metadata = SimpleNamespace(list_objects=listed)
+    shared = {Registry: Registry(tuple)}
     objects = SimpleNamespace(is_watched=False)
     services = SimpleNamespace(accounts=ACCOUNTS, metadata=metadata, objects=objects, shared=shared)
     bucket = SimpleNamespace(id=1)
@@ -88,7 +89,8 @@ def plainly(x: SimpleNamespace, page: Listing[ObjectEntry], *, v2: bool) -> byte
     owners = not v2 or query.get("fetch-owner") == "true"
     last = page.entries[-1] if page.entries else ""
     last = last if isinstance(last, str) else last.key
-    delimiter, start_after = query.get("delimiter"), query.get("start-after")
+    delimiter = query.get("delimiter")
+    start_after = query.get("start-after")
     if v2:
         paging = {
             "start_after": write(start_after) if start_after else None,

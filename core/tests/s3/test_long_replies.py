@@ -23,7 +23,8 @@ async def test_long_download_lets_other_tasks_run():
         for _ in range(6):
             yield PIECE
 
-    client, received_until_then = FastClient(), []
+    client = FastClient()
+    received_until_then = []
     asyncio.get_running_loop().call_soon(lambda: received_until_then.append(client.received))
     await _send_stream(cached(), 6 * len(PIECE), client)
     assert (received_until_then, client.received) == ([BYTES_PER_TURN], 6 * len(PIECE))

@@ -11,7 +11,8 @@ from bleepstore.exchange import Access, Authorizer
 from bleepstore.metadata.commands import PutBucketDocument
 
 pytestmark = pytest.mark.anyio
-OLD, NEW = b"the old object" * 10_000, b"the new object" * 200_000
+OLD = b"the old object" * 10_000
+NEW = b"the new object" * 200_000
 
 
 class Votes(Authorizer):
@@ -19,7 +20,8 @@ class Votes(Authorizer):
 
     def __init__(self, house: Any) -> None:
         self._house = house
-        self.times, self.lost = list[int](), False
+        self.times = list[int]()
+        self.lost = False
 
     async def authorize(self, access: Access) -> Decision:
         self.times.append(access.exchange.now)

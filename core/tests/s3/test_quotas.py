@@ -54,7 +54,8 @@ def client_of(house: Any, mode: Any = "standard") -> Any:
 
 
 async def test_tags_of_an_object_count_until_they_are_removed(house: Any) -> None:
-    client, place = client_of(house), {"Bucket": "bucket", "Key": "k"}
+    client = client_of(house)
+    place = {"Bucket": "bucket", "Key": "k"}
     await house.put("/bucket/k", b"")
     await limit(house, max_bytes=2000)
     tags = {"TagSet": [{"Key": str(number), "Value": "v" * 250} for number in range(8)]}

@@ -160,7 +160,8 @@ async def test_command_of_unknown_outcome_keeps_the_blob(house, old, monkeypatch
 
 async def test_put_that_is_cancelled_while_it_commits_is_committed(house, old, monkeypatch):
     """A client that hangs up after its command was queued changes nothing."""
-    queued, apply = asyncio.Event(), house.engine.apply
+    queued = asyncio.Event()
+    apply = house.engine.apply
 
     async def slow(command: Any) -> None:
         await apply(command)

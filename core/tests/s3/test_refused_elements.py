@@ -139,7 +139,8 @@ async def error_of(house, request, document):
     def seq():
         return house.engine._reader.few_rows("SELECT seq FROM state", ())
 
-    body, before = document.encode(), seq()
+    body = document.encode()
+    before = seq()
     digest = base64.b64encode(hashlib.md5(body).digest()).decode()
     code = re.search(
         b"<Code>(.*)</Code>", (await house.send(*request.split(), body, content_md5=digest)).body

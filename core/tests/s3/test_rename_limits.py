@@ -43,7 +43,8 @@ async def test_source_that_changes_during_the_rename_is_authorized_again(
     house: Any, monkeypatch: pytest.MonkeyPatch, query: str, body: bytes
 ) -> None:
     await house.put("/bucket/a", b"a")
-    authorize, authorized = rename_source.authorize_rename, []
+    authorize = rename_source.authorize_rename
+    authorized = []
 
     async def authorize_then_change(x: Any, source: Any) -> bool:
         is_annotated = await authorize(x, source)

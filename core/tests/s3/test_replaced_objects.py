@@ -63,7 +63,8 @@ def before(
     house: Any, monkeypatch: pytest.MonkeyPatch, kind: type[Command], do: Callable[[], Any], *, times: int = 1
 ) -> None:
     """Do something before the first commands of a type are applied."""
-    apply, todo = house.engine.apply, [do] * times
+    apply = house.engine.apply
+    todo = [do] * times
 
     async def later(command: Command) -> Any:
         if isinstance(command, kind) and todo:

@@ -42,7 +42,8 @@ def test_row_without_a_handler_gives_way_to_one_that_has_it() -> None:
 
 @pytest.mark.parametrize("name", ["GetAcl", "OldGetAcl"])
 def test_subresource_of_a_replaced_row_never_falls_through(name: str) -> None:
-    fallback, built = row("GetAcl", "acl", aliases=("OldGetAcl",)), replace(row(name, "new"), handler=handler)
+    fallback = row("GetAcl", "acl", aliases=("OldGetAcl",))
+    built = replace(row(name, "new"), handler=handler)
     table = OperationTable([fallback, row("List"), built])
     assert table.find("GET", Scope.BUCKET, {"new": ""}, {}) is built
     assert table.find("GET", Scope.BUCKET, {"acl": ""}, {}) is None

@@ -45,7 +45,8 @@ async def put_parts(house, key: str, sizes: list[int], *, inline: int = 100_000)
     bucket = await house.engine.bucket("bucket")
     stamp = {"at": 1, "bucket": bucket.id, "key": key}
     new_id = house.services.new_id
-    upload, owner = new_id(), bucket.owner
+    upload = new_id()
+    owner = bucket.owner
     await house.engine.apply(
         c.CreateUpload(
             id=new_id(), upload=upload, properties=ObjectProperties(owner=owner), initiator=owner, **stamp

@@ -130,7 +130,8 @@ class Scene:
 
     def use(self, *, versions: bool) -> None:
         """Create new buckets for the next request."""
-        self.versions, self.before = versions, None
+        self.versions = versions
+        self.before = None
 
     async def overreach(self, row: Operation, request: Request, actions: list[str]) -> tuple[int, list[Any]]:
         """Send a request as a user with these actions. Returns the status and the unpermitted changes."""
@@ -188,7 +189,8 @@ class Scene:
     async def state(self) -> State:
         """The present state of buckets, objects and uploads."""
         found: State = {}
-        metadata, bucket_name = self.house.engine, self.names["bucket"]
+        metadata = self.house.engine
+        bucket_name = self.names["bucket"]
         for name in (bucket_name, self.names["empty"], f"new-{bucket_name}"):
             bucket = await metadata.bucket(name)
             if bucket is None:
@@ -283,7 +285,8 @@ async def test_read_changes_nothing(scene: Scene) -> None:
 
 async def test_requests_with_all_permissions_succeed(scene: Scene) -> None:
     """If they failed, the tests above would prove nothing."""
-    refused, effective = [], set()
+    refused = []
+    effective = set()
     for versions in (False, True):
         scene.use(versions=versions)
         asked = [(row, request) for row in BUILT if row.name in REQUESTS for request in requests(row)]

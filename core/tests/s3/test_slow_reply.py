@@ -92,7 +92,8 @@ async def test_late_failure_is_an_error_document(x: Any, error: Exception, code:
 
 @pytest.mark.usefixtures("impatient")
 async def test_work_is_finished_for_a_client_that_left(x: Any):
-    go, done = asyncio.Event(), asyncio.Event()
+    go = asyncio.Event()
+    done = asyncio.Event()
 
     async def work() -> Reply:
         await go.wait()

@@ -63,7 +63,8 @@ def test_aliases_are_the_deprecated_operations_of_the_model():
 
 @pytest.mark.parametrize("name", MODELLED)
 def test_row_agrees_with_the_model(name: str):
-    row, operation = BY_NAME[name], MODEL.operation_model(name)
+    row = BY_NAME[name]
+    operation = MODEL.operation_model(name)
     scope, constants = request_uri(operation)
     assert (row.method, row.scope) == (operation.http["method"], scope)
     # Constant query names come first: they are the sub-resource.

@@ -11,7 +11,8 @@ from bleepstore.server.acceptor import Acceptor
 from bleepstore.server.sockets import bind
 
 pytestmark = pytest.mark.anyio
-CROWD, TURNS = 200, 80
+CROWD = 200
+TURNS = 80
 
 
 @pytest.fixture(params=["asyncio", "uvloop"])

@@ -177,10 +177,8 @@ async def test_failed_start_of_a_worker_is_retried(
     autoscaler: Autoscaler, listening: list[socket.socket], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(autoscaler, "_backoff", Backoff(0.01, 1))
-    real, refusals = (
-        subprocess.Popen,
-        iter([BlockingIOError(errno.EAGAIN, "no process"), RuntimeError("no thread")]),
-    )
+    real = subprocess.Popen
+    refusals = iter([BlockingIOError(errno.EAGAIN, "no process"), RuntimeError("no thread")])
 
     def refused_twice(*arguments: Any, **options: Any) -> subprocess.Popen[bytes]:
         if error := next(refusals, None):

@@ -17,7 +17,10 @@ class Process:
     """The memory and the processor time that the trimmer sees."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.used, self.free, self.processor_time, self.trims = 40 * MIB, 0, 0.0, 0
+        self.used = 40 * MIB
+        self.free = 0
+        self.processor_time = 0.0
+        self.trims = 0
         monkeypatch.setattr(heap_trimmer, "keep_freed_memory", lambda: None)
         monkeypatch.setattr(heap_trimmer, "resident_bytes", lambda: self.used + self.free)
         monkeypatch.setattr(heap_trimmer, "trim", self._trim)
@@ -25,7 +28,8 @@ class Process:
         self._trimmer = HeapTrimmer()
 
     def _trim(self) -> None:
-        self.free, self.trims = 0, self.trims + 1
+        self.free = 0
+        self.trims = self.trims + 1
 
     def run(self, seconds: int, load: float) -> None:
         for _ in range(seconds):
@@ -45,7 +49,8 @@ async def test_small_growth_is_returned_only_when_the_process_is_idle(monkeypatc
 @pytest.mark.anyio
 async def test_memory_that_is_freed_without_growth_is_returned_once(monkeypatch):
     process = Process(monkeypatch)
-    process.used, process.free = 30 * MIB, 10 * MIB
+    process.used = 30 * MIB
+    process.free = 10 * MIB
     process.run(1, load=0.5)
     process.run(IDLE_SECONDS, load=0.001)
     assert process.free == 0

@@ -40,7 +40,8 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> subprocess.CompletedPro
     """The output of a server that stops as soon as it is ready."""
     settings = ("BLEEPSTORE_", "MINIO_", "MALLOC_", "GLIBC_")
     environment = {name: text for name, text in os.environ.items() if not name.startswith(settings)}
-    folder, command = tmp_path_factory.mktemp("idle"), [sys.executable, "-c", SERVE]
+    folder = tmp_path_factory.mktemp("idle")
+    command = [sys.executable, "-c", SERVE]
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     return done

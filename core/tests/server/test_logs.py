@@ -19,7 +19,8 @@ from tests.support.repository import ROOT, core_sources
 
 @pytest.fixture(autouse=True)
 def restored():
-    root, ours = logging.getLogger(), logging.getLogger("bleepstore")
+    root = logging.getLogger()
+    ours = logging.getLogger("bleepstore")
     before = (root.level, root.handlers[:], ours.level)
     yield
     root.setLevel(before[0])

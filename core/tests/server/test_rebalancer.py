@@ -8,7 +8,8 @@ from bleepstore.server.rebalancer import Rebalancer, loop_time
 
 from tests.support.linux_only import needs_proc
 
-ME, OTHER = os.getpid(), 1 << 30
+ME = os.getpid()
+OTHER = 1 << 30
 
 
 class Clock:

@@ -254,7 +254,9 @@ def test_invalid_certificate_is_reported_in_one_line(launch, certificate, tmp_pa
 @pytest.mark.full
 @WORKERS
 def test_sighup_reloads_the_certificate_and_logs_changed_settings(launch, certificate, tmp_path, workers):
-    file, key, config = tmp_path / "certificate.pem", tmp_path / "key.pem", tmp_path / "bleepstore.yaml"
+    file = tmp_path / "certificate.pem"
+    key = tmp_path / "key.pem"
+    config = tmp_path / "bleepstore.yaml"
 
     def write(certificate: dict[str, str]) -> str:
         """Replace the files of the server. Returns the certificate."""
@@ -328,15 +330,18 @@ def test_killed_worker_is_replaced(launch):
 
 def test_killed_writer_does_not_interrupt_reads_and_writes(launch):
     server = launch("data", "--workers", "2", "--bucket", "bucket").ready()
-    supervisor, port = server.process.pid, server.port
+    supervisor = server.process.pid
+    port = server.port
     assert status_of(port, "PUT") == 200
     _, hard = resource.prlimit(supervisor, resource.RLIMIT_NOFILE)
     resource.prlimit(supervisor, resource.RLIMIT_NOFILE, (3, hard))  # it cannot start a replacement
-    started, killed = threading.Barrier(5, timeout=60), threading.Event()
+    started = threading.Barrier(5, timeout=60)
+    killed = threading.Event()
 
     def repeat(method: str) -> list[int]:
         """Send requests until 10 have succeeded after the writer was killed. Returns the other statuses."""
-        failed, left = [], 10
+        failed = []
+        left = 10
         started.wait()
         while left:
             after = killed.is_set()

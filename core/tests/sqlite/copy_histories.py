@@ -60,7 +60,9 @@ class Commands:
     """Makes one command after the other. The caller applies each of them before it asks for the next."""
 
     def __init__(self, db: sqlite3.Connection, seed: int) -> None:
-        self.db, self.chance, self.number = db, random.Random(seed), 0
+        self.db = db
+        self.chance = random.Random(seed)
+        self.number = 0
 
     def stamp(self) -> dict[str, Any]:
         self.number += 1
@@ -116,7 +118,9 @@ class Commands:
 
     def source(self, bucket: int | None = None) -> tuple[c.Source, Version]:
         version = self.version(bucket := bucket or self.bucket())
-        key, seq, etag = version.key.decode(), version.seq, version.etag
+        key = version.key.decode()
+        seq = version.seq
+        etag = version.etag
         return c.Source(bucket=bucket, key=key, version=version.version, seq=seq, etag=etag), version
 
     def upload(self) -> tuple[dict[str, Any], int, int]:
@@ -126,8 +130,10 @@ class Commands:
         return {**self.stamp(), "bucket": bucket, "key": key.decode(), "upload": upload}, *more
 
     def content(self) -> c.Content:
-        blob, size = f"blob-{self.number}", self.chance.randint(1, 9)
-        stored, inline = c.Content(size=size, blob=blob), c.Content(size=size, blob=blob, data=bytes(size))
+        blob = f"blob-{self.number}"
+        size = self.chance.randint(1, 9)
+        stored = c.Content(size=size, blob=blob)
+        inline = c.Content(size=size, blob=blob, data=bytes(size))
         return self.chance.choice((stored, stored, inline, c.Content(size=0)))
 
     def properties(self, encryption: Encryption | None = None) -> ObjectProperties:
@@ -142,7 +148,8 @@ class Commands:
         return Replica(version=f"{self.number:031x}f", modified=at) if self.often(0.05) else None
 
     def annotation(self, name: str, encryption: Encryption | None) -> dict[str, Any]:
-        size, blob = self.chance.choice((3, 5000)), f"blob-{self.number}"
+        size = self.chance.choice((3, 5000))
+        blob = f"blob-{self.number}"
         value = Annotation(name=name, size=size, etag="e", modified=START, blob=blob, encryption=encryption)
         return {"annotation": value, "data": bytes(size)}
 
@@ -197,14 +204,16 @@ def _drop_rows(new: Commands) -> dict[str, Any]:
 
 @makes(c.CommitObject, 12)
 def _commit_object(new: Commands) -> dict[str, Any]:
-    place, condition = new.place(), c.Condition(if_none_match=new.often(0.1))
+    place = new.place()
+    condition = c.Condition(if_none_match=new.often(0.1))
     made = {"content": new.content(), "etag": f"e{new.number}", "properties": new.properties()}
     return {**place, **made, "condition": condition, "replica": new.replica(place["at"] - 5000)}
 
 
 @makes(c.CopyObject, 4)
 def _copy_object(new: Commands) -> dict[str, Any]:
-    place, (source, version) = new.place(), new.source()
+    place = new.place()
+    (source, version) = new.source()
     made = {"source": source, "etag": version.etag, "properties": new.properties(version.encryption)}
     return {**place, **made, "annotations_of": source if new.often(0.7) else None}
 
@@ -212,7 +221,8 @@ def _copy_object(new: Commands) -> dict[str, Any]:
 @makes(c.RestoreVersion, 4)
 def _restore_version(new: Commands) -> dict[str, Any]:
     place = new.place()
-    snapshot, place["kept_in"] = new.snapshot(place["bucket"], 0.7), new.snapshot(place["bucket"], 0.3)
+    snapshot = new.snapshot(place["bucket"], 0.7)
+    place["kept_in"] = new.snapshot(place["bucket"], 0.3)
     version = new.version(snapshot or place["bucket"])
     query = f"SELECT coalesce(max(seq), 0) FROM ({_VERSIONS}) WHERE key = ?2"
     (latest,) = new.any_of(query, place["bucket"], version.key)
@@ -302,7 +312,8 @@ def _copy_part(new: Commands) -> dict[str, Any]:
 def _complete_upload(new: Commands) -> dict[str, Any]:
     place, generation, segments = new.upload()
     parts = new.db.execute("SELECT number, size FROM parts WHERE list = ?", (segments,)).fetchall()
-    runs, size = tuple((number, number) for number, _ in parts), sum(size for _, size in parts)
+    runs = tuple((number, number) for number, _ in parts)
+    size = sum(size for _, size in parts)
     return {**place, "generation": generation, "parts": runs, "size": size, "etag": "all", "checksum": None}
 
 

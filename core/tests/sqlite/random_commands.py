@@ -106,7 +106,8 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
         case 9 | 10:
             return c.CommitPart(**common, **upload, number=one + 1, content=content[other % 3], etag="p")
         case 11 | 12:
-            start, length = min(one, size), min(other, max(size - one, 0))
+            start = min(one, size)
+            length = min(other, max(size - one, 0))
             return c.CopyPart(
                 **common, **upload, number=one + 1, source=source, start=start, length=length, etag="p"
             )

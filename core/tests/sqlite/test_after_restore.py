@@ -71,7 +71,8 @@ def test_job_that_runs_no_more_tasks_is_unchanged(new_database, status, values):
 
 
 def test_second_restore_is_ahead_of_a_busy_first_one(new_database):
-    first, second = new_database(), new_database()
+    first = new_database()
+    second = new_database()
     after_restore(first, NOW)
     after_restore(second, NOW + 1000)
     assert seq(first) + 100_000 < seq(second) < 2**53
@@ -106,7 +107,8 @@ def test_sequencers_rise_across_restores_of_one_backup_at_any_rate(new_database,
 
 
 def test_waiting_events_keep_their_sequencers_across_restores(new_database):
-    database, before = new_database(), []
+    database = new_database()
+    before = []
     for now in (NOW, NOW + 1000, NOW - 1000):
         add_event(database)
         *waiting, newest = sequencers(database)

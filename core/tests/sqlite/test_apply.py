@@ -53,7 +53,8 @@ patient = settings(suppress_health_check=[HealthCheck.too_slow])
 def test_same_commands_give_the_same_database(
     new_database: NewDatabase, wanted: list[Intent], group: int
 ) -> None:
-    one, two = Replica(new_database()), Replica(new_database())
+    one = Replica(new_database())
+    two = Replica(new_database())
     script = one.follow(wanted)
     two.run([decode(encode(command)) for command in script], group=group)
     assert one.answers == two.answers
@@ -111,7 +112,8 @@ def test_refused_commands_change_nothing(new_database: NewDatabase, wanted: list
 def test_database_read_again_after_a_rollback_goes_on_the_same(
     new_database: NewDatabase, wanted: list[Intent]
 ) -> None:
-    one, two = Replica(new_database()), Replica(new_database())
+    one = Replica(new_database())
+    two = Replica(new_database())
     for command in one.follow(wanted):
         two.connection.execute("BEGIN IMMEDIATE")
         with contextlib.suppress(Refused):

@@ -62,7 +62,8 @@ async def etags(store, bucket):
 
 
 async def test_snapshot_has_the_objects_of_its_moment_while_clients_write(store, bucket):
-    before, target = await etags(store, bucket), await begin(store, bucket)
+    before = await etags(store, bucket)
+    target = await begin(store, bucket)
     await store.put(bucket, "a")
     await store.put(bucket, "bb")
     assert not await store.apply(CopyRows, target=target, rows=1)
@@ -92,7 +93,8 @@ async def test_blobs_become_garbage_after_their_last_holder(store, bucket):
 
 
 async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(store, bucket):
-    snapshot, engine = await finish(store, await begin(store, bucket)), store.engine
+    snapshot = await finish(store, await begin(store, bucket))
+    engine = store.engine
     assert await engine.bucket(snapshot.name) == snapshot
     assert await engine.bucket("photos@monday") is None
     assert await engine.object("photos@monday", "a") == (None, None)
@@ -104,7 +106,8 @@ async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(
 
 
 async def test_snapshot_is_found_by_its_name_and_by_its_version(store, bucket):
-    reads, _ = store.engine.copy_reads, await finish(store, await begin(store, bucket))
+    reads = store.engine.copy_reads
+    _ = await finish(store, await begin(store, bucket))
     (snapshot,) = await reads.snapshots(bucket)
     assert await reads.snapshot(bucket, "monday") == snapshot
     assert await reads.snapshot(bucket, snapshot.origin.version) == snapshot
@@ -182,7 +185,8 @@ async def test_only_copies_are_dropped_and_a_bucket_with_snapshots_is_not_delete
 
 
 async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, bucket):
-    snapshot, other = await finish(store, await begin(store, bucket)), await store.make_bucket("other")
+    snapshot = await finish(store, await begin(store, bucket))
+    other = await store.make_bucket("other")
     old = await store.object(bucket, "c")
     await store.delete(bucket, "c")
     values = {"key": "c", "seq": old.seq, "latest": 0, "snapshot": snapshot.id}
@@ -202,7 +206,8 @@ async def test_name_that_would_hide_a_copy_in_another_way_is_refused(store, buck
 
 def new_state(db, keys):
     """A bucket with the id 1, whose objects have two parts."""
-    state, stamp = State(db), {"id": "0", "at": 1}
+    state = State(db)
+    stamp = {"id": "0", "at": 1}
     state.apply(c.CreateBucket(**stamp, name="photos", owner=OWNER, region="r"))
     for key in keys:
         upload = {**stamp, "bucket": 1, "key": key, "upload": key}
@@ -226,8 +231,10 @@ def test_damaged_row_does_not_stop_a_fork(new_database):
 
 def test_work_of_a_page_does_not_grow_with_the_bucket(new_database):
     def instructions(objects):
-        state, stamp = new_state(db := new_database(), map(str, range(objects))), {"id": "0", "at": 1}
-        counts, target = [], state.seq + 1
+        state = new_state(db := new_database(), map(str, range(objects)))
+        stamp = {"id": "0", "at": 1}
+        counts = []
+        target = state.seq + 1
         db.set_progress_handler(lambda: counts.append(1), 10)
         state.apply(BeginCopy(**stamp, source=1, is_fork=True, name="trial"))
         state.apply(c.DeleteObject(**stamp, bucket=1, key="5"))
@@ -245,7 +252,8 @@ def test_work_of_a_page_does_not_grow_with_the_bucket(new_database):
 
 def test_dropped_fork_settles_no_restores(new_database):
     """The task of cold storage may have chosen the fork before it was dropped."""
-    db, stamp = new_database(), {"id": "0", "at": 1}
+    db = new_database()
+    stamp = {"id": "0", "at": 1}
     (state := State(db)).apply(MarkForTests(**stamp))
     state.save()
     state = new_state(db, "a")
@@ -257,7 +265,8 @@ def test_dropped_fork_settles_no_restores(new_database):
 
 
 def test_copied_annotations_leave_the_reservation_of_a_quota(new_database):
-    state, stamp = new_state(db := new_database(), "ab"), {"id": "0", "at": 1}
+    state = new_state(db := new_database(), "ab")
+    stamp = {"id": "0", "at": 1}
     state.apply(c.SetQuota(**stamp, owner=OWNER, max_bytes=10**6))
     annotation = Annotation(name="n", size=1, etag="e", modified=1, blob="note")
     state.apply(PutAnnotation(**stamp, bucket=1, key="a", seq=5, annotation=annotation, data=b"x"))

@@ -21,7 +21,8 @@ class Folds:
         monkeypatch.setattr(module, "INTERVAL", 0.001)
         self.writing = open_writer(path, durable=durable, new_store_id=lambda: "store")
         self.seen: list[str] = []
-        self.begun, self.go = threading.Semaphore(0), threading.Event()
+        self.begun = threading.Semaphore(0)
+        self.go = threading.Event()
         self.go.set()
         fold = Checkpoints._fold
 
@@ -255,7 +256,8 @@ def test_long_log_is_shortened_if_the_disk_has_little_space(
 ) -> None:
     monkeypatch.setattr(module, "LOG_BYTES", 100_000)
     monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
-    store, log = folds(), tmp_path / "metadata.db-wal"
+    store = folds()
+    log = tmp_path / "metadata.db-wal"
     store.checkpoints._ended.set()  # only the writer runs checkpoints
     store.writing.execute("CREATE TABLE filler AS SELECT zeroblob(1000000)")
     assert log.stat().st_size > 1_000_000

@@ -56,7 +56,8 @@ async def progress(store):
 )
 async def test_fill_beside_writes_and_restarts_gives_every_row_a_checksum(store, tmp_path, script):
     await run_older_release(store, tmp_path, script)
-    chance, history = random.Random(1), []
+    chance = random.Random(1)
+    history = []
     while (part := await progress(store)) < 1:
         history.append(part)
         await store.apply(FillChecksums, total=40)

@@ -80,7 +80,8 @@ RESULTS = [metadata.BucketRecord, metadata.Committed, metadata.UploadRecord]
 
 def values_of(hint: Any) -> st.SearchStrategy[Any]:
     """Values for a field, by its annotation."""
-    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+    origin = typing.get_origin(hint)
+    arguments = typing.get_args(hint)
     if origin in (types.UnionType, typing.Union):
         return st.one_of([values_of(argument) for argument in arguments])
     if origin is tuple and arguments[-1] is Ellipsis:
@@ -240,7 +241,8 @@ def test_expected_document_raises_the_level() -> None:
 
 def test_version_1_is_read() -> None:
     """Bytes written by commit f5aed7d: a command with flat properties, and a result."""
-    content, attributes = Content(size=0), Attributes(metadata={"who": "me"})
+    content = Content(size=0)
+    attributes = Attributes(metadata={"who": "me"})
     condition = Condition(if_none_match=True)
     values = ("1", 2, 3, "k", content, "e", "owner", attributes, b"acl", b"tags", condition, "event", "r")
     written = b"\x01RS\x00\x00\x00\x0cCommitObject\x00\x00\x00\x0d" + b"".join(

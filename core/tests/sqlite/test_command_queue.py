@@ -31,7 +31,8 @@ class Recording(CommandQueue):
 
 
 async def test_other_account_is_accepted_by_a_full_queue_and_is_in_the_next_group():
-    queue, names = Recording(), [f"{number}" for number in range(COUNT)]
+    queue = Recording()
+    names = [f"{number}" for number in range(COUNT)]
     answers = [queue.submit_as("busy", name) for name in names]
     with pytest.raises(MetadataBusy):
         queue.submit_as("busy", "too many")

@@ -61,7 +61,8 @@ def _without_added(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 def refusal(path: Path, capsys: pytest.CaptureFixture[str]) -> str:
     """The error message of a run that fails."""
-    before, size = content(path), path.stat().st_size
+    before = content(path)
+    size = path.stat().st_size
     assert main(["compact", str(path.parent)]) == 2
     out, err = capsys.readouterr()
     assert (out, err.count("\n")) == ("", 1)
@@ -71,7 +72,8 @@ def refusal(path: Path, capsys: pytest.CaptureFixture[str]) -> str:
 
 @pytest.mark.parametrize("by", ["directory", "configuration"])
 def test_old_database_becomes_small_and_can_shrink_from_then_on(old, tmp_path, capsys, by):
-    before, size = content(old), old.stat().st_size
+    before = content(old)
+    size = old.stat().st_size
     assert (size > 30 * MIB * 0.9, read(old, "PRAGMA auto_vacuum")) == (True, [(0,)])
     config = tmp_path / "c.yaml"
     config.write_text(f"metadata: {{sqlite: {{path: '{old}'}}}}\n")
@@ -90,7 +92,8 @@ def test_database_of_a_running_server_is_refused(old, capsys):
 
 
 def test_disk_without_room_for_twice_the_size_is_refused_with_both_numbers(old, capsys, monkeypatch):
-    needed, real = 2 * old.stat().st_size, os.statvfs(old.parent)
+    needed = 2 * old.stat().st_size
+    real = os.statvfs(old.parent)
     free = needed // real.f_frsize - 1
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((*real[:4], free, *real[5:])))
     text = refusal(old, capsys)
@@ -133,7 +136,8 @@ class Watched(sqlite3.Connection):
 
 @pytest.mark.anyio
 async def test_interrupted_run_leaves_the_database_as_it_was(old, monkeypatch):
-    before, loop = content(old), asyncio.get_running_loop()
+    before = content(old)
+    loop = asyncio.get_running_loop()
 
     def connect(path: Path, **_: Any) -> Watched:
         connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, factory=Watched)

@@ -62,8 +62,11 @@ class Model:
     """Applies commands, and records what each copy must have."""
 
     def __init__(self, db, seed):
-        self.db, self.state, self.new = db, State(db), Commands(db, seed)
-        self.script, self.results = [], []
+        self.db = db
+        self.state = State(db)
+        self.new = Commands(db, seed)
+        self.script = []
+        self.results = []
         self.expected = {}
         """The objects of each snapshot and unfinished fork, by its id."""
         self.without_versions = set()
@@ -157,7 +160,8 @@ class Model:
         self.check_counters()
 
     def check_copy(self, target):
-        objects, expected = self.objects(target), self.expected[target]
+        objects = self.objects(target)
+        expected = self.expected[target]
         if self.column("SELECT 1 FROM bucket_copies WHERE target = ?", target):
             expected = {key: value for key, value in expected.items() if key in objects}
         if objects != expected:
@@ -192,7 +196,8 @@ class Model:
 
     def delete_all(self):
         """Finish the copies. Then delete the sources' objects, the snapshots, the forks and the sources."""
-        stamp, rows = self.new.stamp, lambda query: self.db.execute(query).fetchall()
+        stamp = self.new.stamp
+        rows = lambda query: self.db.execute(query).fetchall()
         for target in self.column("SELECT target FROM bucket_copies"):
             assert self.apply(CopyRows(**stamp(), target=target, rows=1000)) is True
         for bucket, key in rows("SELECT bucket_id, key FROM intents"):
@@ -245,8 +250,11 @@ def test_copies_and_counts_are_exact_and_no_blob_outlives_its_last_holder(new_da
 
 @pytest.mark.parametrize("seed", seeds(rounds(5, 30)))
 def test_node_with_rollbacks_and_restarts_gets_the_same_database(new_database, seed):
-    model, db, chance = Model(new_database(), seed).run(), new_database(), random.Random(seed)
-    state, results = State(db), []
+    model = Model(new_database(), seed).run()
+    db = new_database()
+    chance = random.Random(seed)
+    state = State(db)
+    results = []
     for command in model.script:
         if chance.random() < 0.3:
             db.execute("BEGIN")

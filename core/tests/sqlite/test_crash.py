@@ -161,7 +161,8 @@ async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_e
     store.engine = engine
     bucket = await store.make_bucket()
     await store.put(bucket, "k", blob="read")
-    reading, killed = await spawn("read"), await spawn("read")
+    reading = await spawn("read")
+    killed = await spawn("read")
     for child in (reading, killed):
         assert [await child.line(), await child.line()] == ["worker", "reading"]
     await store.delete(bucket, "k")

@@ -82,7 +82,8 @@ def test_page_that_is_read_in_mixed_blocks_equals_the_sorted_list(
     new_database: NewDatabase, found: set[str], prefix: str, delimiter: str, limit: int
 ) -> None:
     """Random keys seldom alternate with common prefixes for long, so the thresholds are lowered."""
-    db, found = new_database(), {prefix + key for key in found} | found
+    db = new_database()
+    found = {prefix + key for key in found} | found
     fill(db, found)
     wanted = model_listing(found, prefix, delimiter, "")
     for small_block in (1, 2, 16):
@@ -160,7 +161,8 @@ def test_uploads_are_a_sorted_list_too(
         upload = f"{marker:03}" if rows and marker < len(rows) else ""
         key = by_id[upload][0].decode() if upload else "a"
     else:
-        key, upload = marker, ""
+        key = marker
+        upload = ""
     page = uploads_page(db, 2, prefix, delimiter, (key, upload), limit)
     pending = [place for upload_id, place in sorted(by_id.items()) if upload_id not in completed]
     wanted: list[str] = []

@@ -98,11 +98,13 @@ def checksums_of(db):
 
 @pytest.mark.parametrize("hit", range(2, 9))
 def test_new_document_never_makes_a_bucket_forget_its_others(hit):
-    state, stamp = State(database()), {"id": "0", "at": 1}
+    state = State(database())
+    stamp = {"id": "0", "at": 1}
     for bucket in range(1, 10):
         documents = {"a": b"%d" % bucket}
         result_of(state, CreateBucket(**stamp, name=f"b{bucket}", owner="o", region="r", documents=documents))
-    image, row = state.connection.serialize(), b"%ca%d" % (hit, hit)
+    image = state.connection.serialize()
+    row = b"%ca%d" % (hit, hit)
     assert image.count(row) == 1
     state = State(database(image.replace(row, b"%ca%d" % (hit ^ 64, hit))))
     for name in "bcd":

@@ -55,10 +55,12 @@ async def fault_of(engine: SqliteEngine) -> str:
 async def test_writer_is_opened_anew_after_a_failed_commit(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    writer, worker = await start_engine(), await start_engine()
+    writer = await start_engine()
+    worker = await start_engine()
     bucket = await store_of(worker).make_bucket()
     await store_of(worker).put(bucket, "before")
-    broken, folded = True, 0
+    broken = True
+    folded = 0
     fold_log = engine_module.fold_log
 
     def fold(connection: sqlite3.Connection) -> None:
@@ -95,7 +97,8 @@ async def test_process_that_takes_over_from_a_failed_writer_folds_the_log_first(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(engine_module, "MIN_REOPEN_DELAY", 60.0)
-    writer, worker = await start_engine(), await start_engine()
+    writer = await start_engine()
+    worker = await start_engine()
     folded = []
     fold_log = engine_module.fold_log
     monkeypatch.setattr(engine_module, "fold_log", lambda c: (folded.append(c), fold_log(c)))

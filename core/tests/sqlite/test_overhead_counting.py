@@ -29,7 +29,8 @@ async def store(start_engine: Any, monkeypatch: pytest.MonkeyPatch) -> Store:
 
 
 async def test_large_bucket_is_counted_while_others_write(store: Store) -> None:
-    bucket, small = await store.make_bucket(), await store.make_bucket("small")
+    bucket = await store.make_bucket()
+    small = await store.make_bucket("small")
     for number in range(50):
         await store.put(bucket, str(number), size=0)
     await store.put(small, "k", size=0)

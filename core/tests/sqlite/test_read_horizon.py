@@ -14,7 +14,8 @@ from bleepstore.storage.disk_files import open_locked
 
 @pytest.fixture
 def two(tmp_path: Path) -> Any:
-    first, second = ReadHorizon(tmp_path / "readers", "1-a"), ReadHorizon(tmp_path / "readers", "2-b")
+    first = ReadHorizon(tmp_path / "readers", "1-a")
+    second = ReadHorizon(tmp_path / "readers", "2-b")
     yield first, second
     first.close()
     second.close()

@@ -103,14 +103,17 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         assert (refused.value.reason, sites[to].db.serialize()) == (Reason.REPLICA_EXISTS, before)
 
     for _ in range(80):
-        own, action = chance.randrange(2), chance.random()
-        site, kind = sites[own], {"marker": chance.random() < 0.3, "held": chance.random() < 0.2}
+        own = chance.randrange(2)
+        action = chance.random()
+        site = sites[own]
+        kind = {"marker": chance.random() < 0.3, "held": chance.random() < 0.2}
         site.now += chance.choice((-5, 0, 0, 1, 10))
         rows = site.db.execute(VERSIONS).fetchall()
         if action < 0.5:
             if action < 0.05 and (objects := [row[2] for row in rows if not row[3]]):  # an undo
                 where = {"seq": chance.choice(objects), "latest": rows[-1][2]}
-                version, kind = site.apply(c.RestoreVersion, bucket=1, key="k", **where).version, {}
+                version = site.apply(c.RestoreVersion, bucket=1, key="k", **where).version
+                kind = {}
             else:
                 version = site.write(**kind)
             written = site.order()[-1]

@@ -73,11 +73,13 @@ async def test_role_goes_over_without_losing_a_command(start_engine: Any) -> Non
     """Wire trap 44: a worker still drains after the writer has ended, and no client notices."""
     engines = [await start_engine() for _ in range(3)]
     bucket = await store_of(engines[0]).make_bucket()
-    going, written = True, 0
+    going = True
+    written = 0
 
     async def write(engine: SqliteEngine, name: str) -> None:
         nonlocal written
-        store, number = store_of(engine), 0
+        store = store_of(engine)
+        number = 0
         while going:
             await store.put(bucket, f"{name}-{number}", blob=f"{name}-{number}")
             number += 1
@@ -105,10 +107,12 @@ async def test_role_goes_over_without_losing_a_command(start_engine: Any) -> Non
 async def test_caller_that_is_cancelled_leaves_no_role_half_taken(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    writer, worker = await start_engine(), await start_engine()
+    writer = await start_engine()
+    worker = await start_engine()
     bucket = await store_of(worker).make_bucket()
     worker._watch.cancel()
-    entered, go = asyncio.Event(), asyncio.Event()
+    entered = asyncio.Event()
+    go = asyncio.Event()
     start = CommandServer.start
 
     async def slow_start(server: CommandServer) -> None:
@@ -138,7 +142,8 @@ async def test_engine_that_stopped_takes_no_role_and_no_command(start_engine: An
 
 
 async def test_command_without_a_writer_ends_when_the_engine_stops(start_engine: Any, tmp_path: Path) -> None:
-    writer, worker = await start_engine(), await start_engine()
+    writer = await start_engine()
+    worker = await start_engine()
     await writer.stop()
     role = directory_locks.take_role(tmp_path / "metadata.db-writer")
     command = asyncio.create_task(store_of(worker).make_bucket())
@@ -154,7 +159,8 @@ async def test_command_without_a_writer_ends_when_the_engine_stops(start_engine:
 async def test_failed_takeover_releases_the_role_and_is_retried(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    writer, worker = await start_engine(), await start_engine()
+    writer = await start_engine()
+    worker = await start_engine()
     worker._watch.cancel()
     await writer.stop()
 

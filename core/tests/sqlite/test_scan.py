@@ -18,7 +18,8 @@ pytestmark = pytest.mark.anyio
 
 async def test_scan_that_is_cancelled_while_it_opens_leaves_no_thread(tmp_path: Path) -> None:
     """Its thread would report to an event loop that has ended."""
-    go_on, opened = threading.Event(), []
+    go_on = threading.Event()
+    opened = []
 
     class SlowScan(Scan):
         def _connect(self) -> Any:

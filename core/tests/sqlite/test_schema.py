@@ -193,7 +193,8 @@ async def test_older_database_is_brought_to_this_version_with_all_that_is_in_it(
     await store.put(bucket, "k", blob="new")
     upload = await store.begin(bucket, "m")
     await store.part(upload, 1, blob="part")
-    before, wanted = await store.everything(bucket), shape(path)
+    before = await store.everything(bucket)
+    wanted = shape(path)
     counted = await engine.usage(bucket.owner, bucket.id)
     await engine.stop()
     make_version_1(path)
@@ -255,7 +256,8 @@ async def test_what_an_older_version_wrote_is_counted_at_the_next_start(
     path = tmp_path / "metadata.db"
     engine = await start_engine()
     store = store_of(engine)
-    bucket, gone = await store.make_bucket(), await store.make_bucket("gone")
+    bucket = await store.make_bucket()
+    gone = await store.make_bucket("gone")
     await store.put(bucket, "k", size=10)
     await engine.stop()
     execute(
@@ -434,7 +436,8 @@ async def test_log_is_bounded_while_readers_come_and_go(
     """It is reset after a limited number of pages."""
     monkeypatch.setattr(checkpoints, "LOG_PAGES", 500)
     monkeypatch.setattr(checkpoints, "INTERVAL", 0.01)
-    engine, worker = await start_engine(), await start_engine()
+    engine = await start_engine()
+    worker = await start_engine()
     store = store_of(engine)
     bucket = await store.make_bucket()
     done = False

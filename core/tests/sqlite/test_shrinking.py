@@ -48,7 +48,8 @@ async def test_file_is_truncated_after_a_reader_has_delayed_the_checkpoint(
     start_engine: Any, tmp_path: Path
 ) -> None:
     """A commit during the checkpoint has the same effect. No further write of a client follows."""
-    engine, path = await start_engine(), tmp_path / "metadata.db"
+    engine = await start_engine()
+    path = tmp_path / "metadata.db"
     store = Store(lambda: engine)
     store.engine = engine
     bucket = await store.make_bucket()

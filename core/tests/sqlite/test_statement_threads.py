@@ -15,7 +15,8 @@ ENDLESS = "WITH RECURSIVE n(i) AS (SELECT begun() UNION ALL SELECT i FROM n) SEL
 
 async def test_cancelled_caller_ends_the_statement_before_it_goes_on(tmp_path: Path) -> None:
     connection = connect(tmp_path / "a.db", read_only=False)
-    begun, errors = threading.Event(), []
+    begun = threading.Event()
+    errors = []
     connection.create_function("begun", 0, lambda: begun.set() or 1)
 
     def work() -> None:

@@ -16,7 +16,8 @@ def test_counts_of_one_bucket_cost_the_same_with_many_buckets(new_database: Any,
         nonlocal steps
         steps += 1
 
-    database, taken = new_database(), []
+    database = new_database()
+    taken = []
     for number in range(1, BUCKETS + 1):
         database.execute(
             "INSERT INTO buckets VALUES (?, ?, 'owner', 'region', 1, NULL, '')", (number, str(number))

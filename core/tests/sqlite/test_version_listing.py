@@ -46,11 +46,14 @@ def test_pages_of_versions_are_those_of_a_sorted_list(
     new_database: Callable[[], sqlite3.Connection], monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
     monkeypatch.setattr(version_listing, "_SMALLEST", 2)
-    db, chance = new_database(), random.Random(seed)
+    db = new_database()
+    chance = random.Random(seed)
     rows = fill(db, chance)
     for prefix, delimiter in (("", ""), ("", "/"), ("a", "b"), ("a/", "/"), ("b", "")):
         for limit in (1, 2, 3, 7, 100):
-            after, found, truncated = ("", ""), [], True
+            after = ("", "")
+            found = []
+            truncated = True
             while truncated:
                 page = versions_page(db, 1, prefix, delimiter, after, limit)
                 assert len(page.entries) <= limit

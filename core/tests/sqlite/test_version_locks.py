@@ -47,10 +47,8 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
     version = version_id(2, ID)
     properties = ObjectProperties(owner="o")
     new = {**key, "properties": properties, "etag": "e"}
-    content, source = (
-        c.Content(size=1, blob="new"),
-        c.Source(bucket=1, key="k", version=version, seq=2, etag="e"),
-    )
+    content = c.Content(size=1, blob="new")
+    source = c.Source(bucket=1, key="k", version=version, seq=2, etag="e")
     upload = {**key, "upload": "u"}
     change = {**key, "version": version, "seq": 2}
     intent = {"reservation": "r", "holder": "h", "fingerprint": "f"}

@@ -14,8 +14,10 @@ from bleepstore.sqlite.snapshot import SnapshotEngine
 from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.sqlite.wal_damage import SECTOR, DamagedLog, check_log, check_log_unless_served
 
-HEADER, FRAME = 32, 24 + 4096
-COMMITS, FRAMES = 8, 3
+HEADER = 32
+FRAME = 24 + 4096
+COMMITS = 8
+FRAMES = 3
 """Each commit has this number of frames."""
 LAST = (COMMITS - 1) * FRAMES
 """The first frame of the last commit."""

@@ -22,7 +22,8 @@ class Server:
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(exist_ok=True)
-        self.folder, path = folder, folder / "metadata.db"
+        self.folder = folder
+        path = folder / "metadata.db"
         self.writing = open_writer(path, durable=False, new_store_id=lambda: "store")
         self.checkpoints = Checkpoints(path, self.writing, DiskReserve(folder / "reserve"))
 

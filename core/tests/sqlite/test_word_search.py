@@ -42,13 +42,16 @@ class TestSqlite(KitBase):
     async def test_words_find_the_same_as_a_regular_expression_across_slices(self, store, monkeypatch):
         monkeypatch.setattr(key_search, "SLICE", 16)
         monkeypatch.setattr(key_search, "FOLDED", 3)
-        chance, bucket, letters = random.Random(3), await store.make_bucket(), "aaaAbbsS%_\\/äß"
+        chance = random.Random(3)
+        bucket = await store.make_bucket()
+        letters = "aaaAbbsS%_\\/äß"
         keys = sorted({"".join(chance.choices(letters + " ", k=chance.randint(1, 7))) for _ in range(70)})
         for size, key in enumerate(keys):
             await store.put(bucket, key, size=size)
         for _ in range(80):
             words = ["".join(chance.choices(letters + "*****", k=chance.randint(1, 3))) for _ in range(2)]
-            words, order = words[: chance.randint(1, 2)], chance.choice(ORDERS)
+            words = words[: chance.randint(1, 2)]
+            order = chance.choice(ORDERS)
             wanted = [key for key in keys if all(matches(key, word) for word in words)]
             found = await _all(store, bucket, Search(order=order, limit=4), " ".join(words))
             assert [one.key for one in found] == (wanted if order == "key" else wanted[::-1][:4]), words

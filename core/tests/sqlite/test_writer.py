@@ -62,7 +62,8 @@ class Watched:
         if sql == "COMMIT":
             self.commits += 1
             if self.fault is not None:
-                fault, self.fault = self.fault, None
+                fault = self.fault
+                self.fault = None
                 raise fault
         return self._connection.execute(sql, *values)
 
@@ -384,7 +385,8 @@ async def test_deletes_that_have_no_room_together_are_applied_one_by_one(start: 
     await settled(*(writer.submit(put(number)) for number in range(4)))
     first = await watched.hold(writer, put(4))
     rest = [writer.submit(remove(number)) for number in range(4)]
-    execute, removed = watched._connection.execute, 0
+    execute = watched._connection.execute
+    removed = 0
 
     def without_room(sql: str, *values: Any) -> sqlite3.Cursor:
         nonlocal removed

@@ -44,7 +44,8 @@ class Service:
 
     def hold(self, step: str) -> tuple[threading.Event, threading.Event]:
         """Stop the next call of this kind. Returns two events: the call has arrived, and it may continue."""
-        come, go = threading.Event(), threading.Event()
+        come = threading.Event()
+        go = threading.Event()
 
         def wait() -> None:
             come.set()

@@ -41,7 +41,9 @@ async def test_error_of_the_sdk_is_a_fault_that_says_what_the_call_was_for(calls
 
 async def test_no_more_calls_than_threads_at_once():
     calls = Calls("test", 2, faults)
-    both, go, most = threading.Barrier(3), threading.Event(), []
+    both = threading.Barrier(3)
+    go = threading.Event()
+    most = []
 
     def call() -> None:
         most.append(threading.current_thread().name)
@@ -71,7 +73,9 @@ async def test_long_calls_keep_no_short_one_waiting_where_they_have_threads_of_t
 
 @pytest.mark.parametrize("method", ["run", "run_long"])
 async def test_account_whose_calls_block_all_threads_keeps_no_other_waiting(method):
-    calls, go, other = Calls("test", 1, faults, long=1), threading.Event(), copy_context()
+    calls = Calls("test", 1, faults, long=1)
+    go = threading.Event()
+    other = copy_context()
     other.run(ACCOUNT.set, "other")
     run = getattr(calls, method)
     blocked = [run("a call", go.wait, 30) for _ in range(3)]
@@ -91,7 +95,9 @@ async def test_call_that_finds_no_thread_in_time_is_not_begun_but_one_that_must_
 
 
 async def test_stopping_waits_for_calls_under_way_and_begins_none(calls):
-    come, go, done = threading.Event(), threading.Event(), []
+    come = threading.Event()
+    go = threading.Event()
+    done = []
 
     def call() -> None:
         come.set()
@@ -148,7 +154,8 @@ def test_slice_of_a_buffer_is_of_what_is_filled():
 
 def test_released_buffer_is_reused():
     buffers = Buffers(100, 250)
-    first, second = buffers.take(100), buffers.take(50)
+    first = buffers.take(100)
+    second = buffers.take(50)
     data = first.data
     assert not buffers.scarce
     third = buffers.take(100)
@@ -178,7 +185,8 @@ def test_buffer_of_another_size_is_not_kept():
 
 def test_buffers_of_many_threads_are_never_the_same():
     buffers = Buffers(8, 1 << 20)
-    wrong, begin = [], threading.Barrier(8)
+    wrong = []
+    begin = threading.Barrier(8)
 
     def use(mark: bytes) -> None:
         begin.wait(30)

@@ -12,7 +12,8 @@ from core.tests.storage.blocking_service import faults
 
 pytestmark = pytest.mark.anyio
 
-OWNER, OTHER = "a" * 32, "b" * 32
+OWNER = "a" * 32
+OTHER = "b" * 32
 
 
 class Backend(CloudBackend, NativeMemoryBackend):

@@ -106,7 +106,8 @@ async def test_node_gets_latest_metadata_before_it_checks_abandoned_blobs(
     services, left, node, store, bucket
 ):
     """Outdated metadata would make the task delete the only copy of an acknowledged object."""
-    services, writes = replace(services, metadata=node), AbandonedWrites()
+    services = replace(services, metadata=node)
+    writes = AbandonedWrites()
     left.leave("committed")
     await writes.round(services)
     node.missing.append(lambda: store.put(bucket, "key", blob="committed"))

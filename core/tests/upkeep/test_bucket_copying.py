@@ -48,7 +48,8 @@ async def snapshot(store, bucket):
 @pytest.fixture
 def commands(store, monkeypatch):
     """The commands that the engine gets."""
-    sent, apply = [], store.engine.apply
+    sent = []
+    apply = store.engine.apply
 
     async def record(command):
         sent.append(command)

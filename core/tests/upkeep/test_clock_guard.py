@@ -22,7 +22,8 @@ class Server:
     """The guard of a store with one object."""
 
     def __init__(self, store, services):
-        self.store, self.services = store, services
+        self.store = store
+        self.services = services
 
     @property
     def guard(self):

@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.anyio, pytest.mark.ci]
     ["UPDATE current SET blob = 'mbject'", "DELETE FROM current", "UPDATE segments SET blob = 'qart'"],
 )
 async def test_abandoned_blob_of_damaged_row_is_kept(services_of, store, bucket, change, damage, tmp_path):
-    left, writes = Left(), AbandonedWrites()
+    left = Left()
+    writes = AbandonedWrites()
     services = services_of(storage=left)
     left.leave("object", "part")
     await store.put(bucket, "key", blob="object")

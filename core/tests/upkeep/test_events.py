@@ -123,7 +123,9 @@ async def test_many_events_come_in_batches(services, store, bucket, monkeypatch)
 
 
 async def test_slow_sink_does_not_delay_the_others(services, store, bucket):
-    good, bad, hanging = Sink("good"), Sink("bad", refusals=10**9), Hanging()
+    good = Sink("good")
+    bad = Sink("bad", refusals=10**9)
+    hanging = Hanging()
     await followed(services, good, bad, hanging)
     async with delivering(services, hanging, bad, good):
         await store.put(bucket, "key")
@@ -157,7 +159,8 @@ async def test_sink_that_is_behind_loses_its_oldest_events_and_the_log_counts_th
     services, store, bucket, monkeypatch, caplog
 ):
     monkeypatch.setattr(event_delivery, "BATCH", 2)
-    good, hanging = Sink("good"), Hanging()
+    good = Sink("good")
+    hanging = Hanging()
     await followed(services, good, hanging)
     for n in range(8):
         await store.put(bucket, f"{n}")

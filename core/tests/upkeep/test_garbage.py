@@ -80,7 +80,8 @@ async def test_blob_that_cannot_be_removed_is_retried_and_blocks_no_other(
 
     storage = Stubborn()
     services = services_of(storage=storage)
-    storage.stuck, other = await put_blob("one"), await put_blob("two")
+    storage.stuck = await put_blob("one")
+    other = await put_blob("two")
     storage.memory.blobs = {storage.stuck: b"", other: b""}
     await store.delete(bucket, "one")
     await store.delete(bucket, "two")
@@ -200,7 +201,8 @@ async def test_blobs_that_all_nodes_share_are_removed_by_one(services_of, node, 
     class Shared(MemoryBackend):
         capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
 
-    blob, storage = await put_blob("key"), Shared()
+    blob = await put_blob("key")
+    storage = Shared()
     storage.memory.blobs[blob] = b""
     await store.delete(bucket, "key")
     assert await remove_garbage(services_of(metadata=node, storage=storage)) == 0

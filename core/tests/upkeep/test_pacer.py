@@ -15,7 +15,8 @@ pytestmark = pytest.mark.anyio
 class Server:
     def __init__(self, use: float) -> None:
         """``use``: seconds of requests per second. The server has run for a second."""
-        self.now, self.use = 0.0, use
+        self.now = 0.0
+        self.use = use
         self.pacer = Pacer(memoryview(bytearray(8)).cast("d"), lambda: self.now, self.sleep)
         self.advance(1)
 
@@ -77,7 +78,8 @@ async def test_processes_of_a_server_share_the_time_of_requests(services_of, mon
 
 
 async def test_accounts_take_turns_within_one_share():
-    server, pieces = Server(1), []
+    server = Server(1)
+    pieces = []
     await server.pacer.pace()
     begun = server.now
 

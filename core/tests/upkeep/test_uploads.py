@@ -153,9 +153,11 @@ async def test_completed_upload_is_forgotten_and_its_object_stays(services, stor
 @pytest.mark.parametrize("reason", [Reason.NO_SUCH_UPLOAD, Reason.NO_SUCH_BUCKET])
 async def test_expired_upload_that_has_just_ended_is_no_error(services, store, bucket, monkeypatch, reason):
     """A client aborts the upload, or its bucket is deleted, after the upload was found to be expired."""
-    first, second = await store.begin(bucket, "key"), await store.begin(bucket, "key")
+    first = await store.begin(bucket, "key")
+    second = await store.begin(bucket, "key")
     store.now = second.created + 8 * DAY
-    apply, asked = store.engine.apply, []
+    apply = store.engine.apply
+    asked = []
 
     async def racing(command):
         asked.append(command.upload)

@@ -114,7 +114,8 @@ def test_file_is_in_the_data_directory_unless_an_earlier_version_created_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    earlier, directory = Path("bleepstore-data/blobs.db"), Path("store")
+    earlier = Path("bleepstore-data/blobs.db")
+    directory = Path("store")
     assert default_path(directory) == directory / "blobs.db"
     earlier.parent.mkdir()
     earlier.touch()

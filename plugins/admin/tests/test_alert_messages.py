@@ -41,7 +41,8 @@ def test_change_depends_on_what_was_announced(before, now, events):
 
 
 def test_only_critical_problems_are_sent_before_the_delay():
-    finder, announced = ChangeFinder(60), {"disk": Entry("critical", ("a",))}
+    finder = ChangeFinder(60)
+    announced = {"disk": Entry("critical", ("a",))}
     rounds = [([WARNING], 0), ([], 30), ([WARNING], 40), ([WARNING], 99), ([WARNING], 100)]
     assert [len(finder.due(nodes(a=own), {}, now)) for own, now in rounds] == [0, 0, 0, 0, 1]
     assert ChangeFinder(60).due(nodes(a=[CRITICAL]), {}, 0)

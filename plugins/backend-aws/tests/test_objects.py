@@ -77,7 +77,8 @@ async def test_object_written_after_its_row_is_not_read_for_it(
 ) -> None:
     """Equal bytes have equal ETags: only the date shows the second write."""
     staged = await write(data)
-    blob, now = await staged.publish(expect=""), int(time.time() * 1000)
+    blob = await staged.publish(expect="")
+    now = int(time.time() * 1000)
     assert await read(replace(blob, modified=now)) == data
     earlier = replace(blob, modified=now - 60_000)
     with pytest.raises(TokenMismatch, match="has rewritten it"):
@@ -308,7 +309,8 @@ def test_ten_thousand_parts_hold_what_s3_can_hold() -> None:
 )
 def test_pieces_are_read_as_a_file_is(pieces: list[bytes], steps: list[int | tuple[int, int]]) -> None:
     whole = b"".join(pieces)
-    body, at = Pieces(pieces, len(whole)), 0
+    body = Pieces(pieces, len(whole))
+    at = 0
     for step in steps:
         if isinstance(step, tuple):
             offset, whence = step

@@ -22,7 +22,8 @@ class TestOverMoto(AwsKit):
 
     async def test_one_of_two_publishing_on_the_same_state_wins(self, storage, monkeypatch) -> None:
         """The two requests take turns, because moto can accept both if they arrive at the same time."""
-        turn, publish = asyncio.Lock(), self.publish
+        turn = asyncio.Lock()
+        publish = self.publish
 
         async def publish_in_turn(*arguments, **options):
             async with turn:

@@ -85,7 +85,8 @@ async def test_an_upstream_without_a_precondition_is_refused_by_name(
 async def test_upkeep_removes_probes_of_a_dead_process(
     make: Callable[..., AwsBackend], endpoint: Endpoint, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client, begin = endpoint.client(), {"Bucket": BUCKET, "Prefix": f"{prefix}/.bleepstore/probes/"}
+    client = endpoint.client()
+    begin = {"Bucket": BUCKET, "Prefix": f"{prefix}/.bleepstore/probes/"}
     place = {"Bucket": BUCKET, "Key": f"{prefix}/.bleepstore/probes/tried"}
     client.put_object(**place, Body=b"abc")
     client.create_multipart_upload(**place)

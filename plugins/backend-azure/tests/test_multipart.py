@@ -115,7 +115,8 @@ async def test_parts_that_are_not_listed_are_dropped(storage: AzureBackend, cont
 
 @pytest.mark.full
 async def test_uploads_of_one_key_do_not_touch_each_other(storage: AzureBackend):
-    first, second = await begin(storage), await begin(storage)
+    first = await begin(storage)
+    second = await begin(storage)
     one = await part(storage, first, 1, LARGE)
     two = await part(storage, second, 1, LARGE[::-1])
     blob = await complete(storage, second, two)
@@ -182,7 +183,8 @@ async def test_blob_of_an_abort_that_was_killed_after_another_had_succeeded_is_r
     storage: AzureBackend, container: ContainerClient, faults: Faults
 ):
     """After the first abort, the metadata does not know the upload, so nothing else deletes this blob."""
-    upload, other = await begin(storage), await begin(storage)
+    upload = await begin(storage)
+    other = await begin(storage)
     await part(storage, upload, 1, LARGE)
     await storage.abort_upload(upload)
     faults.arm(lost, method="PUT", target="comp=blocklist")
@@ -273,7 +275,8 @@ async def test_service_that_cannot_copy_parts_is_asked_once(
     faults.arm(refused(501, "APINotImplemented"), times=9, header="x-ms-copy-source")
     again = make(endpoint=faults.endpoint)
     await again.start(STORE, fresh=False)
-    upload, asked = await begin(again), len(faults.seen)
+    upload = await begin(again)
+    asked = len(faults.seen)
     for _ in range(3):
         with pytest.raises(Unsupported):
             await again.stage_part_copy(upload, 1, secrets.token_hex(16), source, 0, 10)

@@ -33,7 +33,8 @@ async def test_file_gets_a_later_date_unless_the_old_one_is_far_in_the_future(sh
 
 
 async def test_dates_rise_on_a_file_system_that_rounds_them_to_two_seconds(share, monkeypatch):
-    utime, dates = os.utime, []
+    utime = os.utime
+    dates = []
     monkeypatch.setattr(os, "utime", lambda file, ns: utime(file, ns=(0, ns[1] - ns[1] % (2 * SECOND))))
     for _ in range(3):
         await share.put("k")
@@ -68,7 +69,8 @@ async def test_file_that_appears_just_before_the_link_is_not_replaced(share, mon
 
 @pytest.mark.parametrize("missed_looks", [0, 1])
 async def test_folder_that_another_write_has_just_created_is_no_obstacle(share, monkeypatch, missed_looks):
-    look, missed = Walk.look, []
+    look = Walk.look
+    missed = []
 
     def create_folder_late(walk, name):
         if name == "new":
@@ -97,7 +99,8 @@ async def test_name_that_the_file_system_does_not_accept_is_refused_for_good(sha
 
 
 async def test_file_with_another_inode_may_be_the_same_but_not_with_another_date(share):
-    blob, path = await share.put("k"), share.bucket / "k"
+    blob = await share.put("k")
+    path = share.bucket / "k"
     shutil.copy2(path, share.bucket / "copy").rename(path)
     assert share.backend.may_be_same(blob, await share.backend.stat("b/k"))
     os.utime(path, (1, 1))
@@ -170,7 +173,8 @@ async def test_upkeep_removes_only_abandoned_drafts(share, monkeypatch):
     other = share.backend
     await share.start()
     async with share.sealed("k") as staged:
-        abandoned, foreign = share.write(f".bleepstore-tmp/{'a' * 32}"), share.write(".bleepstore-tmp/notes")
+        abandoned = share.write(f".bleepstore-tmp/{'a' * 32}")
+        foreign = share.write(".bleepstore-tmp/notes")
         part = share.write(f".bleepstore-tmp/{'b' * 32}/{'c' * 32}")
         (ended := abandoned.with_name("d" * 32)).mkdir()
         await other.abandoned()
@@ -184,7 +188,8 @@ async def test_upkeep_removes_only_abandoned_drafts(share, monkeypatch):
 async def test_read_only_backend_changes_nothing(share, monkeypatch):
     share.write("k"), share.write(f".bleepstore-tmp/{'a' * 32}")
     monkeypatch.setattr(drafts, "GRACE", -1)
-    backend, before = await share.start(read_only=True), share.names()
+    backend = await share.start(read_only=True)
+    before = share.names()
     for change in (
         share.put("new"),
         share.delete("k"),

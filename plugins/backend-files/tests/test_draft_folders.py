@@ -38,11 +38,13 @@ async def complete(share, part):
 
 @pytest.mark.parametrize("change", ["mode", pytest.param("owner", marks=pytest.mark.full)])
 async def test_open_folder_of_drafts_is_not_used_until_the_remedy_has_run(share, monkeypatch, change):
-    part, folder = await put_part(share), share.bucket / ".bleepstore-tmp"
+    part = await put_part(share)
+    folder = share.bucket / ".bleepstore-tmp"
     if change == "mode":
         folder.chmod(0o777)
     else:
-        inode, fstat = folder.stat().st_ino, os.fstat
+        inode = folder.stat().st_ino
+        fstat = os.fstat
 
         def of_another_user(file):
             found = fstat(file)

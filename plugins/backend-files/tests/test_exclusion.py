@@ -67,7 +67,8 @@ async def test_write_to_excluded_name_is_refused_before_its_body(share, key):
 
 async def test_scan_does_not_enter_excluded_folder(share, monkeypatch):
     share.write(".snapshot/hourly/k")
-    opened, real_open = [], os.open
+    opened = []
+    real_open = os.open
     monkeypatch.setattr(
         os, "open", lambda name, *rest, **more: opened.append(name) or real_open(name, *rest, **more)
     )

@@ -85,7 +85,8 @@ async def test_replaced_file_keeps_its_acl(share):
 
 
 async def test_only_new_files_in_its_folder_get_a_default_acl(share):
-    old, other = share.write("old"), share.write("other/old")
+    old = share.write("old")
+    other = share.write("other/old")
     set_acl(share.bucket, DEFAULT_ACL)
     for key in ("a/new", "old", "other/new"):
         await share.put(key)

@@ -61,7 +61,8 @@ async def test_workers_that_create_and_remove_the_same_folders_do_not_fail(share
 async def test_scan_opens_each_folder_once_and_counts_it(share, monkeypatch):
     for top in "123":
         (share.bucket / top / ("a/" * 99)).mkdir(parents=True)
-    names, original = [], os.open
+    names = []
+    original = os.open
     monkeypatch.setattr(os, "open", lambda name, *a, **k: names.append(name) or original(name, *a, **k))
     monkeypatch.setattr(scanning, "PAGE", 50)
     pages = [(len(page), page.folders) async for page in share.backend.scan("b")]

@@ -30,7 +30,8 @@ def mount(share, monkeypatch):
 
     def start(path):
         inodes.add(path.stat().st_ino)
-        away, between = share.state.with_name("away"), share.state.with_name("between")
+        away = share.state.with_name("away")
+        between = share.state.with_name("between")
         away.mkdir()
         return lambda: (path.rename(between), away.rename(path), between.rename(away))
 
@@ -195,7 +196,8 @@ async def test_first_scan_of_many_buckets_writes_the_record_once(share, monkeypa
         (share.root / f"bucket-{number}").mkdir()
         (share.root / f"bucket-{number}/file").touch()
     await share.start()
-    writes, write_file = [], record.write_file
+    writes = []
+    write_file = record.write_file
     monkeypatch.setattr(record, "write_file", lambda *given: writes.append(write_file(*given)))
     for name in await share.backend.scan_buckets():
         async for _ in share.backend.scan(name):

@@ -35,7 +35,8 @@ async def test_small_put_needs_two_thread_calls_and_syncs_its_whole_path(share, 
     await share.put("a/first", size=4)
     await share.scan()
     calls = counted(monkeypatch, share.backend.calls, "run")
-    opens, syncs = counted(monkeypatch, os, "open"), counted(monkeypatch, writing, "sync_folders")
+    opens = counted(monkeypatch, os, "open")
+    syncs = counted(monkeypatch, writing, "sync_folders")
     await share.put("a/k", size=4)
     assert (calls.call_count, syncs.call_count) == (2, 1)
     assert opens.call_count <= 15
@@ -96,7 +97,8 @@ async def publish_together(share, keys, change=lambda: None, expect=None):
 @pytest.mark.parametrize("folder", ["old", "new/inner"])
 async def test_concurrent_puts_get_their_own_bytes_rights_and_sync(share, monkeypatch, folder):
     share.write("old/1").chmod(0o604)
-    keys, syncs = [f"{folder}/{n}" for n in range(MAX_GROUP + 2)], counted(monkeypatch, writing, "sync_file")
+    keys = [f"{folder}/{n}" for n in range(MAX_GROUP + 2)]
+    syncs = counted(monkeypatch, writing, "sync_file")
     assert [(await share.read(blob)).decode() for blob in await put_all(share, keys)] == keys
     assert [name for name in share.names() if (share.bucket / name).stat().st_mode == 0o100604] == ["old/1"]
     assert syncs.call_count == len(keys)

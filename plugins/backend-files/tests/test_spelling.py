@@ -53,7 +53,8 @@ async def test_other_spelling_of_a_bucket_is_not_found_created_or_removed(share)
 
 async def test_old_spelling_is_not_found_if_the_folder_keeps_its_dates(share, monkeypatch):
     path = share.write("k")
-    folder, fstat = share.bucket.stat(), os.fstat
+    folder = share.bucket.stat()
+    fstat = os.fstat
     monkeypatch.setattr(
         os, "fstat", lambda file: folder if os.path.samestat(fstat(file), folder) else fstat(file)
     )

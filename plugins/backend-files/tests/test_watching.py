@@ -31,7 +31,8 @@ async def test_only_changed_folder_is_listed_even_if_its_mtime_is_restored(share
     monkeypatch.setattr(watching, "time", SimpleNamespace(time=lambda: 0, thread_time=time.thread_time))
     share.write("other/old")
     before = (folder := share.write("a/old").parent).stat()
-    watch, paths = await begun(share), []
+    watch = await begun(share)
+    paths = []
     monkeypatch.setattr(watch, "_list", lambda path, call=watch._list: paths.append(path) or call(path))
     share.write("a/new")
     while (now := folder.stat()).st_ctime_ns == before.st_ctime_ns or now.st_mtime_ns != before.st_mtime_ns:

@@ -217,7 +217,8 @@ async def test_part_of_another_size_is_missing(storage: GcpBackend, stub: Stub):
 
 
 async def test_abort_drops_what_a_crash_has_left_and_no_other_upload(storage: GcpBackend, stub: Stub):
-    upload, other = await begin(storage), await begin(storage)
+    upload = await begin(storage)
+    other = await begin(storage)
     kept = await part(storage, other, 1, b"kept")
     await part(storage, upload, 1, b"of no row")
     stub.service.store(BUCKET, f"some/where/{multipart.folder(upload)}0123-0-0", b"a joint", {}, {})

@@ -33,7 +33,8 @@ async def test_bucket_that_does_not_exist_is_told(make: Callable[..., GcpBackend
 
 
 async def test_worker_that_is_second_takes_the_same_store(make: Callable[..., GcpBackend], stub: Stub):
-    first, second = make(), make()
+    first = make()
+    second = make()
     await first.start(STORE, fresh=True)
     stub.service.delete(BUCKET, "some/where/.bleepstore/store", {})
     line = f"{STORE} 1\n".encode()
@@ -65,7 +66,8 @@ async def test_backend_needs_permissions_on_objects_only(make: Callable[..., Gcp
 
 
 async def test_two_stores_share_a_bucket(make: Callable[..., GcpBackend]):
-    one, other = make(prefix="one"), make(prefix="other/")
+    one = make(prefix="one")
+    other = make(prefix="other/")
     for storage, name in ((one, STORE), (other, "f" * 32)):
         await storage.start(name, fresh=True)
         staged = await storage.stage("0" * 32, target=Target(bucket=f"of-{name[:1]}", key="key"))

@@ -213,7 +213,8 @@ def test_adds_at_once_list_each_disk_once(root, tmp_path):
 
 
 def test_add_is_not_refused_if_another_add_marks_the_folder_during_its_checks(root, tmp_path, monkeypatch):
-    disk, check_empty = folder(tmp_path / "disk"), addition.check_empty
+    disk = folder(tmp_path / "disk")
+    check_empty = addition.check_empty
 
     def check_after_another_add(path):
         monkeypatch.setattr(addition, "check_empty", check_empty)
@@ -253,7 +254,8 @@ def is_killed_at(step, monkeypatch, work, *arguments):
 
 def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_repeated(tmp_path, monkeypatch):
     for step in itertools.count():
-        root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")
+        root = start_and_stop(tmp_path / f"root{step}")
+        disk = folder(tmp_path / f"disk{step}")
         if not is_killed_at(step, monkeypatch, add_disk, root, disk):
             break
         start_and_stop(root)
@@ -266,7 +268,8 @@ def test_add_that_is_killed_at_any_step_leaves_a_store_that_opens_and_can_be_rep
 
 def test_forget_that_is_killed_at_any_step_leaves_a_store_that_opens(tmp_path, monkeypatch):
     for step in itertools.count():
-        root, disk = start_and_stop(tmp_path / f"root{step}"), folder(tmp_path / f"disk{step}")
+        root = start_and_stop(tmp_path / f"root{step}")
+        disk = folder(tmp_path / f"disk{step}")
         if not is_killed_at(step, monkeypatch, forget_if_empty, root, add_disk(root, disk).id):
             break
         start_and_stop(root)

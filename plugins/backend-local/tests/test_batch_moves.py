@@ -85,7 +85,8 @@ async def test_delete_at_each_step_of_batch_affects_only_its_blob(store, small, 
 
 @pytest.mark.parametrize("step", STEPS[:4], ids=lambda step: step[1])
 async def test_cancelled_drain_leaves_a_batch_on_its_disk(store, small, gate, step):
-    sources, paused = store.files(), gate(*step)
+    sources = store.files()
+    paused = gate(*step)
     store.start()
     await paused.wait()
     store.set_states("active", "active")
@@ -96,7 +97,9 @@ async def test_cancelled_drain_leaves_a_batch_on_its_disk(store, small, gate, st
 
 @pytest.mark.parametrize("fault", ["wrong write", "wrong read", "in use"])
 async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store, small, monkeypatch, fault):
-    content, real_write, real_read = small[2].name.encode(), open_files.write_all, os.pread
+    content = small[2].name.encode()
+    real_write = open_files.write_all
+    real_read = os.pread
 
     def wrong_write(file, data):
         real_write(file, data[::-1] if data.startswith(content) else data)
@@ -119,7 +122,8 @@ async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store,
 
 
 async def test_batch_on_slow_disk_has_one_call_for_each_step(store, small, storage, read, monkeypatch):
-    calls, change = [], storage.change
+    calls = []
+    change = storage.change
     monkeypatch.setattr(open_files, "CALL_SHARE", 0)
     monkeypatch.setattr(storage, "change", lambda *args: calls.append(args) or change(*args))
     await store.start()

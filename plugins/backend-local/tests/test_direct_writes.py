@@ -63,13 +63,15 @@ def writes(storage, root, monkeypatch):
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")
-    storage.direct_size, storage.direct_on_btrfs = 2 * MIB, True
+    storage.direct_size = 2 * MIB
+    storage.direct_on_btrfs = True
     return Writes(monkeypatch)
 
 
 async def store(storage, pieces, *, is_known=True):
     """Write a blob, and compare its file with the format."""
-    data, sums = b"".join(pieces), BlockSums()
+    data = b"".join(pieces)
+    sums = BlockSums()
     staged = await storage.stage(secrets.token_hex(16), size=len(data) if is_known else None)
     try:
         for piece in pieces:
@@ -137,7 +139,8 @@ async def test_short_writes_are_continued(storage, writes):
 
 
 async def test_uploads_share_few_buffers_that_are_freed_when_idle(storage, writes, monkeypatch):
-    allocated, allocate = [], write_buffers._allocate
+    allocated = []
+    allocate = write_buffers._allocate
 
     def counted():
         allocated.append(weakref.ref((buffer := allocate()).obj))

@@ -77,7 +77,8 @@ class Disks:
     def fail(self, operation, number, *names, after=0, module=staging):
         """Let a function of a module fail on these disks. Returns the number of calls for each disk."""
         module = os if operation == "rename" else module
-        real, calls = getattr(module, operation), Counter()
+        real = getattr(module, operation)
+        calls = Counter()
 
         def failing(file, *arguments):
             calls[name := self.name_of(file)] += 1
@@ -139,7 +140,8 @@ def direct(storage, root):
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")
-    storage.direct_size, storage.direct_on_btrfs = MIB // 2, True
+    storage.direct_size = MIB // 2
+    storage.direct_on_btrfs = True
 
 
 def stage(storage, size=None, **options):
@@ -363,7 +365,8 @@ async def test_wrong_digest_of_refused_piece_fails_the_write(storage, disks):
         raise ValueError("wrong digest")
 
     disks.fail("write_all", errno.ENOSPC, "second")
-    whole, pieces = await stage(storage), await stage(storage)
+    whole = await stage(storage)
+    pieces = await stage(storage)
     await pieces.write_unverified(DATA, refuse)
     for publishing, staged in ((pieces.publish(), pieces), (whole.publish_whole(DATA, refuse), whole)):
         with pytest.raises(ValueError, match="wrong digest"):
@@ -381,7 +384,9 @@ async def test_failing_journal_is_not_blamed_on_a_disk(storage, disks, put):
 
 async def test_discard_after_cancelled_move_removes_both_files(storage, disks, in_flight, monkeypatch):
     disks.fail("write_all", errno.ENOSPC, "second", after=2)
-    failing, copying, proceed = staging.write_all, threading.Event(), threading.Event()
+    failing = staging.write_all
+    copying = threading.Event()
+    proceed = threading.Event()
 
     def held(file, data):
         if disks.name_of(file) == "third":
@@ -430,7 +435,8 @@ async def test_files_leave_space_of_database_on_a_further_disk(storage, disks):
 
 
 async def test_files_do_not_fill_space_that_was_freed_for_database(storage, disks, put):
-    disks.changes["first"], disks.free["first"] = {"used": 0}, MIB
+    disks.changes["first"] = {"used": 0}
+    disks.free["first"] = MIB
     await put(b"data")
     disks.free["first"] = kept_for_database(SIZE)
     await storage.disk_set().spaces[storage].measure()

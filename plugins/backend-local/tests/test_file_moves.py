@@ -44,7 +44,9 @@ class Store:
     """A blob on the draining disk ``second``. It moves to ``root_dir``."""
 
     def __init__(self, storage, root):
-        self.storage, self.root, self.second = storage, root, root.with_name("second")
+        self.storage = storage
+        self.root = root
+        self.second = root.with_name("second")
         self.away = root.with_name("away")
         self.task = None
 
@@ -110,7 +112,8 @@ async def store(storage, root):
 
 
 async def test_move_keeps_content_label_and_time(store, storage, read, in_flight):
-    label, modified = await storage.read_label(store.blob.name), store.source.stat().st_mtime_ns
+    label = await storage.read_label(store.blob.name)
+    modified = store.source.stat().st_mtime_ns
     await store.start()
     assert (store.state, store.files(), in_flight()) == ("drained", [store.copy], [])
     assert (await storage.read_label(store.blob.name), store.copy.stat().st_mtime_ns) == (label, modified)
@@ -118,7 +121,8 @@ async def test_move_keeps_content_label_and_time(store, storage, read, in_flight
 
 
 async def test_move_syncs_in_order_even_if_the_store_does_not(store, storage, monkeypatch):
-    storage.durable, steps = False, []
+    storage.durable = False
+    steps = []
 
     def record(owner, name, text):
         real = getattr(owner, name)
@@ -218,7 +222,9 @@ async def test_damaged_file_moves_as_it_is(store, storage, at):
 
 @pytest.mark.parametrize("fault", ["wrong write", "wrong read", "failed sync"])
 async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, read, monkeypatch, fault):
-    real_write, real_read, reads = open_files.write_all, os.pread, []
+    real_write = open_files.write_all
+    real_read = os.pread
+    reads = []
 
     def wrong_read(file, length, at):
         reads.append(at)
@@ -288,7 +294,9 @@ async def test_move_works_without_room_for_the_journal(store, storage, monkeypat
 
 async def test_move_next_to_clients_has_large_pieces_and_pauses(store, monkeypatch):
     store.source.write_bytes(4 * DATA)
-    pacer, events, append = unpaced(), [], NewCopy.append
+    pacer = unpaced()
+    events = []
+    append = NewCopy.append
 
     async def pace():
         events.append(0)
@@ -353,7 +361,8 @@ async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store
 
 
 async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, storage, monkeypatch):
-    disk, freed = storage.disk_set().further[0], asyncio.Event()
+    disk = storage.disk_set().further[0]
+    freed = asyncio.Event()
     monkeypatch.setattr(disk, "disk_timeout", 0.01)
     monkeypatch.setattr(disk.remover, "wait_until_freed", freed.wait)
     task = store.start()

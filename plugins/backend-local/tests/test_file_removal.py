@@ -34,8 +34,10 @@ class Steps:
     """Records the steps. While ``allowed`` is not set, a step waits under its lease."""
 
     def __init__(self):
-        self.sizes, self.threads = [], set()
-        self.begun, self.allowed = threading.Event(), threading.Event()
+        self.sizes = []
+        self.threads = set()
+        self.begun = threading.Event()
+        self.allowed = threading.Event()
         self.allowed.set()
         self._truncate = os.ftruncate
 
@@ -165,7 +167,8 @@ async def test_open_blob_is_read_to_its_end(storage, put, steps, from_disk):
 async def test_other_process_reads_its_open_file_to_the_end(remover, large):
     """The process may be another worker, an export, a backup or cp."""
     program = "import sys; f = open(sys.argv[1], 'rb'); print(flush=True); input(); print(len(f.read()))"
-    pipe, path = subprocess.PIPE, large()
+    pipe = subprocess.PIPE
+    path = large()
     reader = await asyncio.create_subprocess_exec(
         sys.executable, "-c", program, path, stdin=pipe, stdout=pipe
     )
@@ -187,7 +190,9 @@ async def test_mapped_file_keeps_its_content(remover, steps, large):
 
 @pytest.mark.parametrize("during_removal", [False, True])
 async def test_hard_link_keeps_its_content(remover, large, tmp_path, monkeypatch, during_removal):
-    path, link, unlink = large(), tmp_path / "backup", Path.unlink
+    path = large()
+    link = tmp_path / "backup"
+    unlink = Path.unlink
     if during_removal:
         monkeypatch.setattr(Path, "unlink", lambda path, **_: (link.hardlink_to(path), unlink(path)))
     else:
@@ -208,7 +213,8 @@ async def test_failed_unlink_keeps_the_content(remover, large, tmp_path, monkeyp
     def refuse(path, **_):
         raise OSError(errno.EIO, "refused")
 
-    path, descriptors = large(), len(list(Path("/proc/self/fd").iterdir()))
+    path = large()
+    descriptors = len(list(Path("/proc/self/fd").iterdir()))
     monkeypatch.setattr(Path, "unlink", refuse)
     with pytest.raises(OSError, match="refused"):
         remover.remove(path)
@@ -219,7 +225,8 @@ async def test_failed_unlink_keeps_the_content(remover, large, tmp_path, monkeyp
 
 def test_steps_begin_after_a_delay(remover, steps, large, monkeypatch):
     monkeypatch.setattr(file_removal, "DELAY", 0.05)
-    path, began = large(), time.monotonic()
+    path = large()
+    began = time.monotonic()
     remover.remove(path)
     assert steps.begun.wait(PATIENCE)
     assert time.monotonic() - began >= 0.05

@@ -43,7 +43,8 @@ def test_trailer_is_as_the_module_draws_it(size: int):
 
 def test_trailer_of_the_first_version_is_read():
     """It does not name its blob."""
-    table, head = struct.pack("<I", crc32c(b"x")), struct.pack("<QII", 1, 65536, 1)
+    table = struct.pack("<I", crc32c(b"x"))
+    head = struct.pack("<QII", 1, 65536, 1)
     trailer = table + head + struct.pack("<I", crc32c(table + head, 0)) + b"BLEEPBLB"
     check_blocks(b"x", 0, read_trailer(trailer, 1, "blob"), "blob")
 
@@ -94,7 +95,8 @@ def test_trailer_of_a_later_format_is_refused_though_it_is_whole():
 
 
 def test_blocks_that_changed_places_are_found():
-    first, second = b"1" * BLOCK, b"2" * BLOCK
+    first = b"1" * BLOCK
+    second = b"2" * BLOCK
     sums = read_trailer(trailer_of(first + second), 2 * BLOCK, "blob")
     check_blocks(first + second, 0, sums, "blob")
     check_blocks(second, 1, sums, "blob")

@@ -31,14 +31,16 @@ def test_number_of_hashing_threads_follows_the_affinity_and_not_the_machine(monk
 
 async def test_busy_server_hashes_and_then_writes_a_piece_in_one_thread(storage, read, monkeypatch):
     storage._hashing = HASHERS
-    calls, write_all = [], staging.write_all
+    calls = []
+    write_all = staging.write_all
 
     def write(file, data):
         calls.append(("write", threading.get_ident()))
         write_all(file, data)
 
     monkeypatch.setattr(staging, "write_all", write)
-    data, staged = random_bytes(100_000), await storage.stage(NAME)
+    data = random_bytes(100_000)
+    staged = await storage.stage(NAME)
     await staged.write_unverified(data, lambda: calls.append(("hash", threading.get_ident())))
     assert await read(await staged.publish()) == data
     thread = calls[0][1]
@@ -52,7 +54,8 @@ async def test_quiet_server_hashes_and_writes_a_piece_at_the_same_time(storage, 
         assert writing.reached.wait(30)
         writing.opened.set()
 
-    data, staged = random_bytes(100_000), await storage.stage(NAME)
+    data = random_bytes(100_000)
+    staged = await storage.stage(NAME)
     await staged.write_unverified(data, verify)
     assert await read(await staged.publish()) == data
 
@@ -87,7 +90,8 @@ async def test_failed_write_of_a_hashed_piece_is_raised_by_the_next_call(storage
 
 
 async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, gate, files):
-    writing, refused = gate(staging, "write_all"), threading.Event()
+    writing = gate(staging, "write_all")
+    refused = threading.Event()
 
     def refuse():
         refused.set()

@@ -118,7 +118,8 @@ async def test_blob_is_read_from_the_disk_and_leaves_no_pages(storage, put, monk
     """What memory has of a file is no proof of what the disk has."""
     blob = await put(b"x")
     calls = []
-    pread, advise = os.pread, os.posix_fadvise
+    pread = os.pread
+    advise = os.posix_fadvise
     monkeypatch.setattr(os, "pread", lambda *args: (calls.append("read"), pread(*args))[1])
     monkeypatch.setattr(os, "posix_fadvise", lambda *args: (calls.append(args[3]), advise(*args))[1])
     await storage.verify(blob)

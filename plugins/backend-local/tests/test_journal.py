@@ -28,7 +28,9 @@ def folder(tmp_path: Path) -> Path:
 
 
 def test_names_of_a_closed_journal_are_found_and_of_an_open_one_not(folder: Path):
-    dead, living, looking = Journal(folder, "dead"), Journal(folder, "living"), Journal(folder, "looking")
+    dead = Journal(folder, "dead")
+    living = Journal(folder, "living")
+    looking = Journal(folder, "looking")
     dead.enter(NAMES[0])
     dead.enter(NAMES[1])
     dead.leave(NAMES[0])
@@ -38,7 +40,8 @@ def test_names_of_a_closed_journal_are_found_and_of_an_open_one_not(folder: Path
 
 
 def test_journal_is_forgotten_when_all_its_names_are_decided(folder: Path):
-    dead, looking = Journal(folder, "dead"), Journal(folder, "looking")
+    dead = Journal(folder, "dead")
+    looking = Journal(folder, "looking")
     dead.enter(NAMES[0])
     dead.enter(NAMES[1])
     dead.close()
@@ -50,7 +53,8 @@ def test_journal_is_forgotten_when_all_its_names_are_decided(folder: Path):
 
 
 def test_living_journal_is_not_forgotten(folder: Path):
-    living, looking = Journal(folder, "living"), Journal(folder, "looking")
+    living = Journal(folder, "living")
+    looking = Journal(folder, "looking")
     living.enter(NAMES[0])
     looking.forget(NAMES)
     living.close()
@@ -90,7 +94,10 @@ def test_journal_removed_between_making_and_locking_is_made_anew(folder: Path, m
 def test_journal_holds_exactly_what_is_in_flight(tmp_path_factory, steps: list[tuple[bool, str]]):
     """In a cluster, a name can be in flight twice, as two successive copies of one blob."""
     folder = tmp_path_factory.mktemp("journal")
-    journal, looking, model, most = Journal(folder, "a"), Journal(folder, "b"), Counter[str](), 0
+    journal = Journal(folder, "a")
+    looking = Journal(folder, "b")
+    model = Counter[str]()
+    most = 0
     for enters, name in steps:
         if enters:
             journal.enter(name)
@@ -118,7 +125,8 @@ async def test_settling_a_discarded_write_keeps_the_entry_of_another_write(root:
 
 
 def test_name_that_did_not_fit_on_a_full_disk_hides_no_other(folder: Path, monkeypatch):
-    journal, looking = Journal(folder, "journal"), Journal(folder, "looking")
+    journal = Journal(folder, "journal")
+    looking = Journal(folder, "looking")
     journal.enter(NAMES[0])
     write = os.pwrite
     monkeypatch.setattr(os, "pwrite", lambda file, data, at: write(file, data[:5], at))
@@ -133,7 +141,8 @@ def test_name_that_did_not_fit_on_a_full_disk_hides_no_other(folder: Path, monke
 
 def test_leaving_never_fails(folder: Path, monkeypatch, caplog):
     """The object is committed by then: a name too many is looked up once more, nothing else."""
-    journal, looking = Journal(folder, "journal"), Journal(folder, "looking")
+    journal = Journal(folder, "journal")
+    looking = Journal(folder, "looking")
     journal.enter(NAMES[0])
 
     def full(*_: Any) -> int:

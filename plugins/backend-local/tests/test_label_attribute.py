@@ -27,14 +27,16 @@ async def gauge(storage: StorageBackend) -> float:
 
 
 async def test_longest_label_is_kept_through_a_wrapper(storage):
-    wrapper, label = ForwardingBackend(storage), os.urandom(MAX_LABEL)
+    wrapper = ForwardingBackend(storage)
+    label = os.urandom(MAX_LABEL)
     assert wrapper.keeps_labels
     assert await wrapper.read_label((await write(wrapper, label)).name) == label
     assert await gauge(wrapper) == 1
 
 
 async def test_label_of_another_blob_and_of_a_missing_file_is_none(storage):
-    first, second = await write(storage, b"first"), await write(storage, b"second")
+    first = await write(storage, b"first")
+    second = await write(storage, b"second")
     storage.path(first.name).replace(storage.path(second.name))
     assert await storage.read_label(first.name) is None
     assert await storage.read_label(second.name) is None

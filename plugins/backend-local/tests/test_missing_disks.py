@@ -119,7 +119,8 @@ def empty_blobs(folder):
 
 @pytest.mark.parametrize("lose", [unmount, swap, lose_blobs, empty_blobs])
 async def test_missing_disk_makes_only_its_files_unavailable(storage, second, third, read, lose, caplog):
-    lost, kept = await put_on(second), await put_on(third)
+    lost = await put_on(second)
+    kept = await put_on(third)
     lose(Path(second.root))
     for _ in range(3):
         with pytest.raises(DiskUnavailable, match="second"):
@@ -158,7 +159,8 @@ async def test_disk_unmounted_during_open_is_not_taken_for_empty(second, read, g
 
 @pytest.mark.parametrize("timeout", [SHORT])
 async def test_read_that_hangs_in_mid_stream_fails_and_the_disk_returns(storage, second, read, gate, caplog):
-    blob, other = await put_on(second), await put_on(storage)
+    blob = await put_on(second)
+    other = await put_on(storage)
     reader = await storage.open(blob)
     reading = gate(os, "pread")
     with pytest.raises(DiskUnavailable, match="does not respond"):
@@ -256,7 +258,8 @@ def test_long_queue_is_not_overdue():
 
 
 def test_call_that_never_returns_is_overdue_although_the_device_works():
-    counter, end = iter(range(10**9)), threading.Event()
+    counter = iter(range(10**9))
+    end = threading.Event()
     threads = watched(1, lambda: next(counter))
     assert isinstance(threads.submit(end.wait).exception(30), TimeoutError)
     end.set()
@@ -270,7 +273,8 @@ def test_call_that_never_returns_is_overdue_although_the_device_works():
 @pytest.mark.parametrize("damaged", range(3))
 async def test_damaged_copy_does_not_hide_a_good_one(storage, second, third, read, damaged, at):
     disks = [storage, second, third]
-    blob, good = await put_on(disks[damaged]), disks[damaged - 1]
+    blob = await put_on(disks[damaged])
+    good = disks[damaged - 1]
     copy(blob, disks[damaged], good)
     damage(disks[damaged].path(blob.name), at)
     assert await read(blob) == DATA
@@ -291,7 +295,8 @@ async def test_file_on_further_disk_needs_no_thread_for_root_dir(second, read, m
 @pytest.fixture
 def asked(monkeypatch):
     """The disks on which a file is opened. The look at ``root_dir`` works as with a warm cache."""
-    disks, real = [], further_disk.FurtherDisk._open_reader
+    disks = []
+    real = further_disk.FurtherDisk._open_reader
 
     def open_reader(disk, *args, **kwargs):
         disks.append(disk)

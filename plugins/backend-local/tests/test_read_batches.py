@@ -12,8 +12,10 @@ from .test_missing_disks import SHORT, damage, put_on
 
 pytestmark = pytest.mark.anyio
 
-storage, timeout = test_missing_disks.storage, test_missing_disks.timeout
-second, asked = test_missing_disks.second, test_missing_disks.asked
+storage = test_missing_disks.storage
+timeout = test_missing_disks.timeout
+second = test_missing_disks.second
+asked = test_missing_disks.asked
 CONTENTS = [b"first file", b"second file", b"third file"]
 
 
@@ -29,7 +31,8 @@ async def blobs(second, read, asked, monkeypatch):
 @pytest.fixture
 def calls(second, blobs, monkeypatch):
     """The account of each call of a thread."""
-    accounts, submit = [], second._reads.submit
+    accounts = []
+    submit = second._reads.submit
     monkeypatch.setattr(
         second._reads, "submit", lambda *args: accounts.append(ACCOUNT.get()) or submit(*args)
     )

@@ -175,15 +175,18 @@ async def test_empty_file_is_damage_and_not_an_empty_object(way, storage, put):
 
 async def test_blob_of_another_name_is_found_though_it_is_whole(way, storage, put):
     """One with as many bytes cannot be told apart: names are the metadata's to know."""
-    long, short = await put(b"x" * 100), await put(b"x" * 99)
+    long = await put(b"x" * 100)
+    short = await put(b"x" * 99)
     storage.path(short.name).rename(storage.path(long.name))
     with pytest.raises(Damaged):
         await storage.open(long)
 
 
 async def test_another_blob_in_its_place_is_found(way, storage, put):
-    one, other = await put(b"1" * 1000), await put(b"2" * 1000)
-    first, second = storage.path(one.name).read_bytes(), storage.path(other.name).read_bytes()
+    one = await put(b"1" * 1000)
+    other = await put(b"2" * 1000)
+    first = storage.path(one.name).read_bytes()
+    second = storage.path(other.name).read_bytes()
     for wrong in (first[:1000] + second[1000:], second):
         storage.path(one.name).write_bytes(wrong)
         with pytest.raises(Damaged, match=f"trailer of blob {one.name}"):
@@ -240,7 +243,9 @@ async def test_reader_returns_to_the_cache_unless_it_misses_often(
     storage, put, monkeypatch, missing, in_threads
 ):
     data = random_bytes(7 * MIB)
-    blob, calls, read_cached = await put(data), Calls(monkeypatch), reading.read_cached
+    blob = await put(data)
+    calls = Calls(monkeypatch)
+    read_cached = reading.read_cached
 
     def without_a_part(file, room, at):
         return 0 if MIB <= at < (1 + missing) * MIB else read_cached(file, room, at)
@@ -420,7 +425,8 @@ async def test_open_that_is_cancelled_closes_what_it_opens(threads, storage, blo
 async def test_blob_that_leaves_the_cache_during_a_read_is_read_completely(
     put, read, monkeypatch, cached_pieces
 ):
-    data, start = os.urandom(3 * reading.PIECE + 5), 70_000
+    data = os.urandom(3 * reading.PIECE + 5)
+    start = 70_000
     blob = await put(data)
 
     def read_cached(file, room, at):

@@ -68,8 +68,10 @@ async def test_relaxed_durability_syncs_nothing(root, monkeypatch):
 
 
 async def test_relaxed_store_has_the_folders_that_it_needs_also_for_other_processes(root):
-    blobs, names = root / "blobs", [NAME, "f" * 32]
-    server, command = LocalBackend(root, durable=False), LocalBackend(root)
+    blobs = root / "blobs"
+    names = [NAME, "f" * 32]
+    server = LocalBackend(root, durable=False)
+    command = LocalBackend(root)
     await server.start(STORE, fresh=True)
     assert list(blobs.iterdir()) == []
     await command.attach(STORE)
@@ -212,7 +214,8 @@ async def test_file_that_cannot_be_closed_is_closed_once(storage, files, monkeyp
     """Another file soon gets the same descriptor."""
     staged = await storage.stage(NAME)
     await staged.write(b"x")
-    close, closed = os.close, []
+    close = os.close
+    closed = []
 
     def fail(file: int) -> None:
         closed.append(file)
@@ -407,7 +410,8 @@ def test_disk_is_asked_for_a_span_of_a_file(tmp_path):
 async def test_name_that_is_settled_during_another_write_leaves_the_journal_after_it(
     storage, gate, in_flight
 ):
-    settled, other = await storage.stage(NAME), await storage.stage("b" * 32)
+    settled = await storage.stage(NAME)
+    other = await storage.stage("b" * 32)
     await settled.publish_whole(b"data", lambda: None)
     writing = gate(staging, "write_all")
     await other.write(b"data")

@@ -130,7 +130,8 @@ def blobs(folder: Path) -> set[str]:
 
 
 async def test_backup_under_writes_has_all_that_was_acknowledged_before(store, backup, restore, tmp_path):
-    ended, written = asyncio.Event(), dict.fromkeys(map(str, range(20)), 0)
+    ended = asyncio.Event()
+    written = dict.fromkeys(map(str, range(20)), 0)
 
     async def write(keys: list[str]) -> None:
         while not ended.is_set():
@@ -179,7 +180,9 @@ async def test_server_refuses_the_folder_of_a_backup(backup, tmp_path):
 async def test_blobs_that_are_deleted_during_a_backup_are_in_it(
     store, backup, restore, tmp_path, monkeypatch
 ):
-    blob, loop, copy = await store.put("one"), asyncio.get_running_loop(), backup_module.copy_database
+    blob = await store.put("one")
+    loop = asyncio.get_running_loop()
+    copy = backup_module.copy_database
 
     async def delete() -> None:
         await store.command(DeleteObject, "one")
@@ -197,7 +200,8 @@ async def test_blobs_that_are_deleted_during_a_backup_are_in_it(
 
 
 async def test_second_backup_brings_what_is_new_and_drops_what_was_deleted(store, backup, tmp_path, capsys):
-    old, kept = await store.put("old"), await store.put("kept")
+    old = await store.put("old")
+    kept = await store.put("kept")
     assert await backup() == 0
     assert "backup: 2 objects, 20 B; 2 new files\nThis backup is on the same disk" in capsys.readouterr().out
     assert (tmp_path / "backup" / kept.relative_to(store.data)).samefile(kept)
@@ -221,7 +225,8 @@ async def test_file_that_copies_share_is_brought_once(store, backup, monkeypatch
     for key in ("a", "b"):
         values = {"source": source_of(source), "etag": source.etag, "properties": source.properties}
         await store.command(CopyObject, key, **values)
-    brought, bring = [], blobs_module.BlobCopy._bring
+    brought = []
+    bring = blobs_module.BlobCopy._bring
     monkeypatch.setattr(
         blobs_module.BlobCopy, "_bring", lambda *given: brought.append(given) or bring(*given)
     )
@@ -390,7 +395,8 @@ async def test_backup_of_metadata_without_its_objects_is_refused(store, tmp_path
 async def test_backup_that_others_have_tampered_with_is_no_way_out_of_the_store(
     store, backup, restore, tmp_path, capsys
 ):
-    pipe, link = await store.put("pipe"), await store.put("link")
+    pipe = await store.put("pipe")
+    link = await store.put("link")
     assert await backup() == 0
     for blob, make in ((pipe, os.mkfifo), (link, lambda path: path.symlink_to("/etc/passwd"))):
         copied = tmp_path / "backup" / blob.relative_to(store.data)
@@ -417,7 +423,8 @@ async def test_first_backup_verifies_without_the_option(store, backup, capsys):
 
 
 async def test_later_backup_reports_a_file_that_the_store_has_lost(store, backup, tmp_path, capsys):
-    file, folder = await store.put("lost"), tmp_path / "backup"
+    file = await store.put("lost")
+    folder = tmp_path / "backup"
     assert await backup() == 0
     file.unlink()
     assert await backup() == 1

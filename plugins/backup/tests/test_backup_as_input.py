@@ -248,7 +248,8 @@ def test_schema_objects_of_an_operator_are_left_out_with_a_message(blob, run):
 
 def test_backup_of_a_changed_table_is_refused(blob, run):
     change("data/metadata.db", "ALTER TABLE garbage ADD COLUMN more AS (seq + 1)")
-    before, (code, output) = Path("saved/metadata.db").read_bytes(), run("backup")
+    before = Path("saved/metadata.db").read_bytes()
+    (code, output) = run("backup")
     assert (code, "has a changed table garbage" in output) == (2, True), output
     assert Path("saved/metadata.db").read_bytes() == before
 

@@ -79,7 +79,8 @@ def test_commit_during_the_comparison_counts_as_change(database, writer, tag, mo
 
 
 def test_large_copy_is_synced_in_steps_and_ignores_later_commits(database, writer, tmp_path, monkeypatch):
-    (pages,), syncs = writer.execute("PRAGMA page_count").fetchone(), []
+    (pages,) = writer.execute("PRAGMA page_count").fetchone()
+    syncs = []
 
     def sync_and_commit(file):
         syncs.append(file)

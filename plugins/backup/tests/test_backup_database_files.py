@@ -25,7 +25,9 @@ async def files():
 
 async def saved(files, folder, base, state):
     """Write a base and one point."""
-    old, new, packed = folder / "old.db", folder / "new.db", folder / "packed"
+    old = folder / "old.db"
+    new = folder / "new.db"
+    packed = folder / "packed"
     old.write_bytes(base)
     new.write_bytes(state)
     database_files.pack_base(packed, old, len(NAMES), NAMES)

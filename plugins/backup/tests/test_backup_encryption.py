@@ -15,7 +15,10 @@ from bleepstore_backup.targets.encryption import (
 )
 
 pytestmark = pytest.mark.anyio
-KEY, OTHER, NAME, STORED = bytes(range(32)), bytes(32), "points/0000000001", BLOCK + TAG
+KEY = bytes(range(32))
+OTHER = bytes(32)
+NAME = "points/0000000001"
+STORED = BLOCK + TAG
 DATA = random.Random(0).randbytes(3 * BLOCK + 1)
 
 
@@ -43,7 +46,8 @@ async def test_sizes_around_the_block_size_are_read_in_any_pieces():
 
 
 async def test_same_bytes_give_another_file_each_time():
-    first, second = await encrypt(DATA[:100]), await encrypt(DATA[:100])
+    first = await encrypt(DATA[:100])
+    second = await encrypt(DATA[:100])
     assert first[HEADER : HEADER + 16] != second[HEADER : HEADER + 16] != DATA[:16]
 
 
@@ -66,7 +70,8 @@ async def test_cut_extended_and_reordered_files_are_refused():
 
 
 async def test_no_byte_of_a_changed_block_is_passed_on():
-    file, passed = bytearray(await encrypt(DATA)), bytearray()
+    file = bytearray(await encrypt(DATA))
+    passed = bytearray()
     file[HEADER + STORED] ^= 1
 
     async def read():

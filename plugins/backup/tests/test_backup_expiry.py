@@ -12,13 +12,16 @@ from bleepstore_backup.targets.upkeep.catalog import as_ranges
 from bleepstore_backup.targets.upkeep.daily_check import shares_since
 from bleepstore_backup.targets.upkeep.expiry import expired
 
-HOUR, URL = DAY // 24, "s3://offsite/store"
+HOUR = DAY // 24
+URL = "s3://offsite/store"
 BLANK = {one.name: 0 for one in fields(Point) if one.default is one.default_factory is MISSING}
 
 
 class Target:
     def __init__(self, days):
-        self.points, self.number, self.days = [], 0, days
+        self.points = []
+        self.number = 0
+        self.days = days
 
     def add(self, *hours, incomplete=(), **members):
         """Make points at these hours after a midnight, and expire after each. Returns the expired hours."""
@@ -55,7 +58,8 @@ def test_jump_of_the_clock_counts_as_one_day(jump):
 
 
 def test_first_backup_after_a_jump_expires_only_what_the_right_clock_would():
-    right, wrong = Target(days=5), Target(days=5)
+    right = Target(days=5)
+    wrong = Target(days=5)
     for target in (right, wrong):
         target.add(*range(0, 253, 6))
     assert wrong.add(100_000) == right.add(253)
@@ -105,7 +109,8 @@ def test_damaged_backup_does_not_replace_an_intact_one_of_its_day():
     ],
 )
 def test_backup_before_a_loss_of_more_than_a_tenth_stays_for_the_whole_period(later, left):
-    target, whole = Target(days=5), {"objects": 30, "object_bytes": 1000}
+    target = Target(days=5)
+    whole = {"objects": 30, "object_bytes": 1000}
     target.add(0, 1, **whole)
     target.add(2, 24, 48, 72, 96, 120, **whole | later)
     assert target.hours[: len(left)] == left

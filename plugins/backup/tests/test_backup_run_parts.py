@@ -50,7 +50,9 @@ async def test_copy_is_given_up_when_clients_need_its_space(tmp_path, disk):
 
 async def test_slow_blobs_delay_no_others_and_few_large_ones_are_sent_at_once(tmp_path, monkeypatch):
     sizes = [6 * 2**30] * (sending.LARGE_AT_ONCE + 1) + [100] * 30
-    waiting, small, finish = [], [], asyncio.Event()
+    waiting = []
+    small = []
+    finish = asyncio.Event()
 
     async def send_blob(files, source, blob):
         (waiting if blob.size > 100 else small).append(blob)
@@ -84,7 +86,8 @@ async def test_target_on_the_disk_of_the_store_leaves_its_reserve(tmp_path, disk
 
 
 def test_folder_url_is_refused_if_its_last_backup_went_to_a_mounted_disk(tmp_path):
-    on_root, url = Destination("root", "/", same_disk=False), f"file://{tmp_path}/usb/target"
+    on_root = Destination("root", "/", same_disk=False)
+    url = f"file://{tmp_path}/usb/target"
     runs = [BackupRun(place=url, began=1, file_system="other", mount_point=f"{tmp_path}/usb")]
     with pytest.raises(CommandFailed, match="--allow-unmounted"):
         check_mounted(tmp_path / "usb/target", on_root, runs)

@@ -10,7 +10,8 @@ from bleepstore_backup.targets.saved_blobs import FAR, SavedBlobs
 
 pytestmark = pytest.mark.anyio
 
-DATA, LABEL = random.Random(1).randbytes(FAR + 2 * 65536 - 7), b"label"
+DATA = random.Random(1).randbytes(FAR + 2 * 65536 - 7)
+LABEL = b"label"
 BLOB = Blob(name="ab" * 16, size=len(DATA))
 
 

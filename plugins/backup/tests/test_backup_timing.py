@@ -30,7 +30,8 @@ def test_pause_is_twenty_times_the_copy_and_ignores_the_upload():
 
 
 def test_failed_runs_are_repeated_with_growing_delays():
-    daily, delays = timing(24 * HOUR), []
+    daily = timing(24 * HOUR)
+    delays = []
     for _ in range(9):
         daily.failed(NOW)
         delays.append((daily.due - NOW) // 1000)

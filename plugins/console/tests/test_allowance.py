@@ -93,7 +93,8 @@ async def test_all_keys_of_a_user_share_one_limit_of_sessions(scene, monkeypatch
 @asynccontextmanager
 async def unfinished_forms(browser, count, start):
     """Requests whose bodies stop after ``start``, until the block ends."""
-    begun, finish = asyncio.Semaphore(0), asyncio.Event()
+    begun = asyncio.Semaphore(0)
+    finish = asyncio.Event()
 
     async def body():
         yield start
@@ -120,7 +121,8 @@ async def test_too_many_requests_are_refused_only_for_their_person(scene):
 @pytest.mark.full
 async def test_forms_without_memory_are_refused_only_for_their_person(scene, monkeypatch):
     monkeypatch.setattr(allowance, "MAX_MEMORY", 25_000)
-    form, path = {"key": "a" * 10_000}, "/buckets/bucket/ask-before-deletion"
+    form = {"key": "a" * 10_000}
+    path = "/buckets/bucket/ask-before-deletion"
     async with unfinished_forms(scene.ada, 2, b"key=" + b"a" * 10_000):
         replies = [await browser.post(path, data=form) for browser in (scene.ada, scene.administrator)]
     replies.append(await scene.ada.post(path, data=form))
@@ -189,7 +191,8 @@ async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, co
     await scene.s3.put_object("bucket", "json", b"[" + b"1," * 40_000)
     await scene.ada.post("/buckets/bucket/ask-before-deletion", data={"key": "loads the template"})
     await scene.ada.get("/buckets/bucket?object=json")  # compiles the templates of listings and previews
-    path, waits = f"/buckets/bucket{page}", []
+    path = f"/buckets/bucket{page}"
+    waits = []
     method = "POST" if body else "GET"
     work = asyncio.gather(
         *(scene.ada.request(method, path, content=body, headers=headers) for _ in range(count))
@@ -207,7 +210,9 @@ async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, co
 
 @pytest.mark.full
 async def test_page_ends_when_the_browser_leaves_and_counts_until_its_call_has_ended(scene, monkeypatch):
-    called, answered, call_may_end = asyncio.Event(), asyncio.Event(), asyncio.Event()
+    called = asyncio.Event()
+    answered = asyncio.Event()
+    call_may_end = asyncio.Event()
 
     async def slow_server(*_):
         called.set()

@@ -74,7 +74,8 @@ def test_page_has_the_state_the_list_and_the_result_of_back_up_now(saving, sign_
 
 @pytest.mark.full
 def test_existing_file_is_replaced_only_after_a_question(saving, sign_in):
-    console, tax = sign_in(of=saving), {"bucket": "papers", "key": "2026/tax.pdf", "number": "2"}
+    console = sign_in(of=saving)
+    tax = {"bucket": "papers", "key": "2026/tax.pdf", "number": "2"}
     saving.s3.put_object(Bucket="papers", Key="2026/tax.pdf", Body=b"newer")
     assert "Replace papers/2026/tax.pdf?" in text_of(console.post("/backups/copy", data=tax))
     assert "Open the file" in submit(console, "copy", **tax, existing="keep")
@@ -162,7 +163,8 @@ def test_trial_says_so_and_makes_no_backup(sign_in, tmp_path):
     store.run("restore", server.data, store.url, "--trial")
     try:
         console = sign_in(of=server.start())
-        page, refusal = text_of(console.get("/backups")), text_of(console.post("/backups/run"))
+        page = text_of(console.get("/backups"))
+        refusal = text_of(console.post("/backups/run"))
     finally:
         server.kill()
     assert ("is a test restore" in page, "neither makes" in refusal, "Back up now" in page) == (

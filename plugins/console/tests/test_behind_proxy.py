@@ -60,10 +60,12 @@ def test_forged_addresses_do_not_help_against_the_delay(proxied):
 
 @pytest.mark.full
 def test_wrong_sign_ins_at_the_same_time_are_limited_too(tmp_path):
-    count, url = 2 * MAX_FAILURES, "http://127.0.0.1:9001"
+    count = 2 * MAX_FAILURES
+    url = "http://127.0.0.1:9001"
 
     async def sign_in() -> list[int]:
-        waiting, all_wait = [], asyncio.Event()
+        waiting = []
+        all_wait = asyncio.Event()
 
         async def body() -> AsyncIterator[bytes]:
             waiting.append(1)

@@ -33,7 +33,8 @@ def test_last_of_more_than_a_thousand_buckets_is_found_with_its_size(tmp_path):
             client = Client(transport, settings.auth.access_key, settings.auth.secret_key)
             await asyncio.gather(*(client.create_bucket(f"bucket-{number:04}") for number in range(1010)))
             await client.put_object("bucket-1009", "k", bytes(2048))
-            url, console = "http://127.0.0.1:9001", httpx.ASGITransport(own_server(app.services))
+            url = "http://127.0.0.1:9001"
+            console = httpx.ASGITransport(own_server(app.services))
             async with httpx.AsyncClient(transport=console, base_url=url, headers={"origin": url}) as person:
                 await person.post("/sign-in", data={"default": "yes"})
                 return [(await person.get(path)).text for path in ("/", "/?bucket=1009")]

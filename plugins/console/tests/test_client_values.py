@@ -58,7 +58,8 @@ def send(server):
 
     def request(method, target, headers=(), body=b""):
         given = {name: value.decode("latin-1") for name, value in dict(headers).items()}
-        host, keys = f"127.0.0.1:{server.port}", (FIRST.access_key, Secret(FIRST.secret_key))
+        host = f"127.0.0.1:{server.port}"
+        keys = (FIRST.access_key, Secret(FIRST.secret_key))
         signed = signed_headers(
             *(method, target, {"host": host, **given}, "UNSIGNED-PAYLOAD"),
             access_key=keys[0],
@@ -77,7 +78,8 @@ def send(server):
 def test_pages_show_any_value_of_a_client(console, s3, send, value, bucket):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     text = value.decode(errors="replace")
-    key, headers = f"{text}.txt", dict.fromkeys(HEADERS, value)
+    key = f"{text}.txt"
+    headers = dict.fromkeys(HEADERS, value)
     path = f"/{bucket}/{quote(key)}"
     for name, pattern in CHECKED.items():
         if send("PUT", path, {name: pattern % value}) == 200:

@@ -90,7 +90,8 @@ def test_request_beyond_limit_is_refused_and_next_request_works(pool):
 
 def test_waiting_requests_of_one_person_do_not_delay_another(pool):
     async def compete():
-        reading, release = [], asyncio.Event()
+        reading = []
+        release = asyncio.Event()
 
         async def stall():
             reading.append(True)

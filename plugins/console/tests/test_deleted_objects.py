@@ -37,7 +37,8 @@ def history(s3, bucket):
 
 def rows(console, bucket, prefix=""):
     """The rows of all pages."""
-    reply, found = console.get(f"/buckets/{bucket}/deleted", params={"prefix": prefix}), []
+    reply = console.get(f"/buckets/{bucket}/deleted", params={"prefix": prefix})
+    found = []
     while True:
         assert reply.status_code == 200, reply.text
         found += map(html.unescape, re.findall(r'type="checkbox" name="\w+" value="([^"]*)"', reply.text))

@@ -32,11 +32,14 @@ def words(console):
 
 def counts(server):
     """The sum of all pages, and their number."""
-    versions, after, pages = Counter(), {}, 0
+    versions = Counter()
+    after = {}
+    pages = 0
     while after is not None:
         reply = call(server, "GET", "encryption", "outdated", **after)
         versions.update(reply["counts"])
-        after, pages = reply["after"], pages + 1
+        after = reply["after"]
+        pages = pages + 1
     return +versions, pages
 
 

@@ -46,7 +46,8 @@ def test_pages_of_a_large_folder_have_every_object_once(console, s3, bucket):
     keys = {f"{number:04}.txt" for number in range(450)}
     for key in keys:
         s3.put_object(Bucket=bucket, Key=key, Body=b"")
-    found, url = [], f"/buckets/{bucket}"
+    found = []
+    url = f"/buckets/{bucket}"
     while url:
         page = shown(console.get(url))
         found += [part.split('"')[0] for part in page.split('name="key" value="')[1:]]

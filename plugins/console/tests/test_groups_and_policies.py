@@ -90,10 +90,8 @@ def test_groups_and_policies_of_configuration_are_read_only(tmp_path, sign_in):
 def test_draft_replaces_saved_policy_in_answer_and_is_not_saved(console, iam, name, bucket):
     saved = policy(allow("s3:*"))
     iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=saved)
-    path, question = (
-        f"{EDIT}?user={name}&name=own",
-        {"who": name, "action": "s3:GetObject", "resource": f"{bucket}/a"},
-    )
+    path = f"{EDIT}?user={name}&name=own"
+    question = {"who": name, "action": "s3:GetObject", "resource": f"{bucket}/a"}
     assert "No policy of user" in send(console, path, "", indented(allow("s3:PutObject")), **question).text
     draft = indented(allow("s3:*"), {**deny("s3:GetObject"), "Sid": "Hide"})
     reply = send(console, path, "", draft, **question)
@@ -106,7 +104,8 @@ def test_draft_replaces_saved_policy_in_answer_and_is_not_saved(console, iam, na
 def test_draft_of_boundary_limits_and_grants_nothing(console, iam, name, bucket):
     arn = iam.create_policy(PolicyName=name, PolicyDocument=policy(allow("s3:PutObject")))["Policy"]["Arn"]
     iam.put_user_permissions_boundary(UserName=name, PermissionsBoundary=arn)
-    path, question = f"{EDIT}?arn={arn}", {"who": name, "action": "s3:GetObject", "resource": f"{bucket}/a"}
+    path = f"{EDIT}?arn={arn}"
+    question = {"who": name, "action": "s3:GetObject", "resource": f"{bucket}/a"}
     assert "No, " in send(console, path, "", policy(allow("s3:*")), **question).text
     iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=policy(allow("s3:*")))
     assert "Yes, " in send(console, path, "", policy(allow("s3:*")), **question).text
@@ -152,7 +151,8 @@ def test_unknown_principal_is_named_with_its_line(console, bucket):
 
 
 def test_save_does_not_overwrite_a_change_of_another_person(console, iam, name):
-    path, mine = f"{EDIT}?user={name}&name=own", policy(allow("s3:Get*"))
+    path = f"{EDIT}?user={name}&name=own"
+    mine = policy(allow("s3:Get*"))
     iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=policy(allow("s3:List*")))
     assert "name exists" in send(console, f"{EDIT}?user={name}", "save", mine, name="own").text
     reply = console.post(path, data={"based_on": "earlier", "do": "save", "document": mine})
@@ -196,7 +196,8 @@ def test_line_of_statement_ignores_brackets_in_strings_and_inner_objects():
 
 def test_second_account_edits_its_bucket_policy_without_iam(server, sign_in, bucket):
     connect(server.url, "s3", SECOND).create_bucket(Bucket=(own := f"{bucket}-2"))
-    second, path = sign_in(SECOND), f"/buckets/{own}/policy"
+    second = sign_in(SECOND)
+    path = f"/buckets/{own}/policy"
     assert "Check a request" not in second.get(path).text
     document = policy({**deny("s3:DeleteObject", f"{own}/*"), "Principal": "*"})
     assert send(second, path, "save", document).status_code == 303
@@ -210,7 +211,8 @@ def test_delegate_creates_users_with_boundary_and_keeps_refused_text(iam, sign_i
     document = policy(allow(reads), {**allow(["iam:CreateUser", "iam:PutUserPolicy"]), **bounded})
     iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=document)
     key = iam.create_access_key(UserName=name)["AccessKey"]
-    delegate, draft = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"])), policy(allow("s3:*"))
+    delegate = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))
+    draft = policy(allow("s3:*"))
     assert delegate.post("/users", data={"name": f"a{name}"}).status_code == 403
     assert delegate.post("/users", data={"name": f"a{name}", "boundary": arn}).status_code == 303
     assert send(delegate, f"{EDIT}?user=a{name}", "save", draft, name="new").status_code == 303

@@ -16,10 +16,12 @@ def test_plain_http_is_redirected_to_https_on_the_same_port(tmp_path):
     tls = {"certificate": str(issued.certificate), "key": str(issued.key)}
     server = ServerProcess(tmp_path, settings={"server": {"tls": tls}})
     trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
+    trusting.check_hostname = False
+    trusting.verify_mode = ssl.CERT_NONE
     try:
         url = urlsplit(server.start().console)
-        plain, address = f"http://{url.netloc}", (url.hostname, url.port)
+        plain = f"http://{url.netloc}"
+        address = (url.hostname, url.port)
         socket.create_connection(address, PATIENCE).close()
         with (
             socket.create_connection(address, PATIENCE),  # it stays silent

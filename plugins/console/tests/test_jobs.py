@@ -132,7 +132,8 @@ def test_refused_form_keeps_input_and_selection(console, bucket, fields, cause):
 
 def test_user_with_one_folder_searches_in_it(server, sign_in, s3, bucket):
     put(s3, bucket, "in/cat", "cat")
-    iam, name = connect(server.url, "iam", FIRST), {"UserName": bucket}
+    iam = connect(server.url, "iam", FIRST)
+    name = {"UserName": bucket}
     iam.create_user(**name)
     listing = {**allow("s3:ListBucket", bucket), "Condition": {"StringLike": {"s3:prefix": "in/*"}}}
     document = policy(listing, allow("s3:*Object*", f"{bucket}/in/*"), allow("s3:*Job*"))
@@ -146,7 +147,8 @@ def test_user_with_one_folder_searches_in_it(server, sign_in, s3, bucket):
 
 
 def test_second_account_has_only_its_own_jobs(server, sign_in, console, s3, bucket):
-    own, second = connect(server.url, "s3", SECOND), sign_in(SECOND)
+    own = connect(server.url, "s3", SECOND)
+    second = sign_in(SECOND)
     own.create_bucket(Bucket=f"{bucket}-2")
     put(own, f"{bucket}-2", "a")
     put(s3, bucket, "a")

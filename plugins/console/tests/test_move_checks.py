@@ -88,7 +88,8 @@ def test_rename_without_versions_works_in_a_full_bucket(console, s3, command):
 def test_user_who_may_not_read_the_quota_is_refused_before_the_first_object(
     sign_in_with, s3, command, action
 ):
-    source, target = new_bucket(s3, KEYS), new_bucket(s3)
+    source = new_bucket(s3, KEYS)
+    target = new_bucket(s3)
     command("admin", "quota", target, "--objects", 3)
     user = sign_in_with({"ListBucket": source, "*Object": f"{source}/a/*", "PutObject": f"{target}/in/*"})
     assert "too small by 1 object: this needs space for 4 objects." in move(
@@ -99,8 +100,10 @@ def test_user_who_may_not_read_the_quota_is_refused_before_the_first_object(
 
 @pytest.mark.full
 def test_move_between_buckets_of_an_account_needs_room_for_one_copy(server, sign_in, command):
-    s3, console = connect(server.url, "s3", SECOND), sign_in(SECOND)
-    source, target = new_bucket(s3, KEYS), new_bucket(s3)
+    s3 = connect(server.url, "s3", SECOND)
+    console = sign_in(SECOND)
+    source = new_bucket(s3, KEYS)
+    target = new_bucket(s3)
     listings = (s3.list_object_versions(Bucket=each["Name"]) for each in s3.list_buckets()["Buckets"])
     used = sum(len(listing.get("Versions", ())) for listing in listings)
     quota = ("admin", "quota", "--account", SECOND.access_key, "--objects")
@@ -118,7 +121,8 @@ def test_move_between_buckets_of_an_account_needs_room_for_one_copy(server, sign
 @pytest.mark.full
 @pytest.mark.parametrize(("answer", "left"), [("keep", KEYS), ("skip", ["a/1"]), ("replace", [])])
 def test_question_about_taken_names_comes_first_if_it_decides_the_room(console, s3, command, answer, left):
-    source, target = new_bucket(s3, KEYS), new_bucket(s3, ["a/1"])
+    source = new_bucket(s3, KEYS)
+    target = new_bucket(s3, ["a/1"])
     command("admin", "quota", target, "--objects", 4)
     page = move(console, source, target)
     assert ("already exists" in page, keys(s3, source)) == (True, KEYS)
@@ -181,7 +185,8 @@ def people(page, sentence="Access is lost for"):
 @pytest.mark.full
 def test_rename_names_all_who_lose_the_folder_and_waits(server, console, s3, iam):
     bucket = new_bucket(s3, KEYS)
-    read, tag = allow("s3:GetObject", f"{bucket}/a/*"), bucket[-8:]
+    read = allow("s3:GetObject", f"{bucket}/a/*")
+    tag = bucket[-8:]
     listing = allow("s3:ListBucket", bucket) | {"Condition": {"StringLike": {"s3:prefix": "a/b/*"}}}
     office = {"Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}}
     for name, statement in {
@@ -214,7 +219,8 @@ def test_rename_names_all_who_lose_the_folder_and_waits(server, console, s3, iam
 
 
 def test_move_asks_only_if_rights_change(console, s3, iam):
-    bucket, other = new_bucket(s3, KEYS), new_bucket(s3)
+    bucket = new_bucket(s3, KEYS)
+    other = new_bucket(s3)
     add_user(iam, bucket, allow("s3:GetObject", f"{bucket}/a/*"))
     assert QUESTION not in rename(console, bucket, "a/b/")
     assert QUESTION not in move(console, bucket, other, "copy", "a/z/")
@@ -230,7 +236,8 @@ def test_rename_names_those_whose_deny_ends(console, s3, iam):
 
 
 def test_person_who_may_not_list_users_is_warned_without_names(sign_in_with, s3, iam):
-    bucket, name = new_bucket(s3, KEYS), f"hidden-{uuid.uuid4().hex[:8]}"
+    bucket = new_bucket(s3, KEYS)
+    name = f"hidden-{uuid.uuid4().hex[:8]}"
     add_user(iam, name, allow("s3:GetObject", f"{bucket}/a/*"))
     page = rename(sign_in_with({"*": f"{bucket}*"}), bucket)
     assert ("Access is lost for at least one user" in page, name in page) == (True, False)

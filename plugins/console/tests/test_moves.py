@@ -15,7 +15,9 @@ class Files:
     """A bucket as a person changes it in the console, and as S3 shows it."""
 
     def __init__(self, console, s3, bucket):
-        self.console, self.s3, self.bucket = console, s3, bucket
+        self.console = console
+        self.s3 = s3
+        self.bucket = bucket
         self.page = ""
 
     def put(self, *keys, **arguments):

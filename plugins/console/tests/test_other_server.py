@@ -116,8 +116,10 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
 def test_upload_to_gateway_compares_parts_and_objects_by_content(tmp_path, sign_in):
     with upstreams.gateway("memory-native", tmp_path) as gateway:
         connect(gateway.url, "s3", FIRST).create_bucket(Bucket="files")
-        console, path = sign_in(of=gateway), "/buckets/files/uploads"
-        file, checksum = {"key": "k", "size": 9, "modified": 1000}, "rosUhgp5mIg="
+        console = sign_in(of=gateway)
+        path = "/buckets/files/uploads"
+        file = {"key": "k", "size": 9, "modified": 1000}
+        checksum = "rosUhgp5mIg="
         file["upload"] = console.post(path, params=file).json()["upload"]
         etag = console.put(f"{path}/part", params={**file, "number": 1}, content=b"123456789").json()["etag"]
         parts = console.post(path, params=file).json()["stored_parts"]

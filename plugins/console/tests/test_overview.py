@@ -41,7 +41,8 @@ def client(server, service):
 
 
 def delegate(server, *calls):
-    iam, name = client(server, "iam"), f"delegate-{uuid.uuid4().hex[:8]}"
+    iam = client(server, "iam")
+    name = f"delegate-{uuid.uuid4().hex[:8]}"
     iam.create_user(UserName=name)
     statement = {"Effect": "Allow", "Action": [f"bleepstore:{one}" for one in calls], "Resource": "*"}
     document = json.dumps({"Version": "2012-10-17", "Statement": [statement]})

@@ -146,7 +146,8 @@ def test_page_lists_unfinished_uploads_of_the_folder(ask, console, s3, bucket):
 
 
 def test_person_who_may_not_list_parts_completes_with_their_etags(sign_in_with, s3, bucket):
-    writer, path = sign_in_with({"PutObject": f"{bucket}/*"}), f"/buckets/{bucket}/uploads"
+    writer = sign_in_with({"PutObject": f"{bucket}/*"})
+    path = f"/buckets/{bucket}/uploads"
     writer.headers["Accept"] = "application/json"
     query = {**FILE, "upload": writer.post(path, params=FILE).json()["upload"]}
     etags = {}
@@ -165,7 +166,8 @@ def test_upload_of_person_who_may_not_read_never_replaces_an_object(sign_in_with
 
     def send(method, path, key, content=b"", **more):
         query = {"key": key, "size": 5, "modified": DATE, "replace": 1, **more}
-        address, headers = f"/buckets/{bucket}/uploads{path}", {"Accept": "application/json"}
+        address = f"/buckets/{bucket}/uploads{path}"
+        headers = {"Accept": "application/json"}
         return writer.request(method, address, params=query, content=content, headers=headers).json()
 
     s3.put_object(Bucket=bucket, Key="a.mov", Body=b"first")

@@ -271,7 +271,8 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
     settings = {"buckets": ["images"], "plugins": {"disabled": ["lifecycle", "notifications", "undo"]}}
     server = ServerProcess(tmp_path, settings=settings, forked=False)
     try:
-        console, path = sign_in(FIRST, server.start()), "/buckets/images/settings"
+        console = sign_in(FIRST, server.start())
+        path = "/buckets/images/settings"
         text = console.get(f"{path}/versioning").text
         assert "Quota" in text
         for absent in ("Lifecycle", "Notifications", "Keep deleted objects for"):

@@ -17,7 +17,9 @@ class Tabs:
     """A visitor who sends forms with the hidden digest of the page that was opened last."""
 
     def __init__(self, console, bucket):
-        self.console, self.path, self.page = console, f"/buckets/{bucket}/settings", ""
+        self.console = console
+        self.path = f"/buckets/{bucket}/settings"
+        self.page = ""
 
     def open(self, tab, **query):
         return self._shown(self.console.get(f"{self.path}/{tab}", params=query), 200)
@@ -121,7 +123,8 @@ def test_replication_rule_is_added_edited_paused_and_removed(s3, bucket, other, 
         return s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"][0]
 
     assert f'<option value="{other}"' in tabs.open("replication")
-    form, id = {"target": other, "prefix": "a/", "existing": "on"}, f"to-{other}"
+    form = {"target": other, "prefix": "a/", "existing": "on"}
+    id = f"to-{other}"
     refused = tabs.send("replication", 400, do="add", **form)
     assert f"needs versioning in {bucket} and {other}" in refused
     assert 'value="a/"' in refused

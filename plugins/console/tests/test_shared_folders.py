@@ -28,7 +28,8 @@ def in_table(page):
 
 def test_first_page_and_sidebar_have_the_folder_under_the_user_name(sign_in_with, filled):
     user = sign_in_with({"ListBucket": filled, "*Object*": f"{filled}/home/anna/*"}, folders="home/anna/*")
-    page, folder = user.get("/"), f"/buckets/{filled}?prefix=home/anna/"
+    page = user.get("/")
+    folder = f"/buckets/{filled}?prefix=home/anna/"
     assert in_sidebar(page) == in_table(page) == [folder]
     assert re.search(r"<h1>Shared with user-\w+</h1>", page.text)
     assert "Browse, download, upload, delete" in page.text

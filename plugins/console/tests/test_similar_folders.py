@@ -6,7 +6,8 @@ import uuid
 
 import pytest
 
-TYPED, OF_MAC = "Zo\u00eb/", "Zoe\u0308/"
+TYPED = "Zo\u00eb/"
+OF_MAC = "Zoe\u0308/"
 
 
 def post(console, path, **fields):
@@ -24,7 +25,8 @@ def press(console, page, button, **more):
 @pytest.mark.parametrize(("typed", "existing"), [(TYPED, OF_MAC), ("zoe/", "Zoe/")])
 def test_one_click_replaces_the_right_of_a_user_or_group(console, s3, bucket, typed, existing):
     s3.put_object(Bucket=bucket, Key=f"{existing}a", Body=b"")
-    name, rights = f"zoe-{uuid.uuid4().hex[:8]}", {"rights": "read-only", "bucket": f"{bucket}/{typed}"}
+    name = f"zoe-{uuid.uuid4().hex[:8]}"
+    rights = {"rights": "read-only", "bucket": f"{bucket}/{typed}"}
     assert f"Did you mean {bucket}/{existing}?" in post(console, "/users", name=name, **rights)
     post(console, "/users/groups", name=name)
     panel = console.get("/users", params={"user": name}).text

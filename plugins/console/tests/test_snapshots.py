@@ -76,7 +76,8 @@ def test_snapshots_are_listed_newest_first_and_removed_after_a_question(console,
     path = f"/buckets/{bucket}/snapshots"
     assert links(text(console.get(f"/buckets/{bucket}")), "/snapshots") == [path]
     assert "This bucket has no snapshots" in text(console.get(path))
-    named, unnamed = take(console, bucket), take(console, bucket, "")
+    named = take(console, bucket)
+    unnamed = take(console, bucket, "")
     assert links(text(console.get(path)), "/remove") == [f"{unnamed}/remove", f"{named}/remove"]
     assert "Remove the snapshot monday?" in text(console.get(f"{named}/remove"))
     page = text(console.post(f"{named}/remove", follow_redirects=True))
@@ -202,7 +203,8 @@ def test_fork_above_the_quota_is_not_shown_as_a_missing_right(console, server, b
 
 
 def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_with, s3, bucket, snapshot):
-    path, form = f"/buckets/{bucket}/settings/delete", {"name": bucket, "content": "on"}
+    path = f"/buckets/{bucket}/settings/delete"
+    form = {"name": bucket, "content": "on"}
     for person in (console, sign_in_with({"*": "*"})):  # s3:* does not list snapshots
         page = text(person.get(path))
         assert (">1 snapshot</a>" in page, 'id="delete-name"' in page) == (True, False)
@@ -214,7 +216,8 @@ def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_wit
 
 
 def test_user_with_all_rights_of_s3_cannot_use_snapshots(sign_in_with, s3, bucket, snapshot):
-    user, path = sign_in_with({"*": "*"}), f"/buckets/{bucket}"
+    user = sign_in_with({"*": "*"})
+    path = f"/buckets/{bucket}"
     assert links(text(user.get(path)), "/snapshots") == []
     page = text(user.get(f"{path}/snapshots"))
     assert ("You may not see the snapshots" in page, "Take a snapshot" in page) == (True, False)
@@ -238,7 +241,8 @@ def test_reader_browses_a_snapshot_and_is_offered_no_changes(sign_in_with, bucke
 def test_running_copies_show_their_progress_and_cannot_be_opened(tmp_path, sign_in):
     server = server_that_holds_copies(tmp_path)
     try:
-        s3, console = connect(server.start().url, "s3", FIRST), sign_in(of=server)
+        s3 = connect(server.start().url, "s3", FIRST)
+        console = sign_in(of=server)
         s3.create_bucket(Bucket="photos")
         s3.put_object(Bucket="photos", Key="k", Body=b"")
         with held_copies(server):
@@ -262,7 +266,8 @@ def test_disabled_feature_has_no_link_and_its_snapshots_can_be_removed(tmp_path,
     try:
         snapshot = take(sign_in(of=server.start()), "photos")
         server.stop()
-        server.settings, server.buckets = {"plugins": {"disabled": ["snapshots"]}}, ()
+        server.settings = {"plugins": {"disabled": ["snapshots"]}}
+        server.buckets = ()
         console = sign_in(of=server.start())
         assert links(text(console.get("/buckets/photos")), "/snapshots") == []
         page = text(console.get("/buckets/photos/snapshots"))

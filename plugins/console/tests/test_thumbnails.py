@@ -9,7 +9,8 @@ import pytest
 from bleepstore_console.thumbnails.requests import MAX_SIZE, has_thumbnail
 from PIL import Image, ImageCms
 
-RED, BLUE = (200, 30, 30), (30, 30, 200)
+RED = (200, 30, 30)
+BLUE = (30, 30, 200)
 
 
 def saved(picture, format_, **options):
@@ -30,7 +31,8 @@ def black_png(side):
             struct.pack("!I", len(content)) + name + content + struct.pack("!I", zlib.crc32(name + content))
         )
 
-    packer, row = zlib.compressobj(1), bytes(1 + side // 8)
+    packer = zlib.compressobj(1)
+    row = bytes(1 + side // 8)
     rows = b"".join(packer.compress(row) for _ in range(side)) + packer.flush()
     header = struct.pack("!IIBBBBB", side, side, 1, 0, 0, 0, 0)
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", header) + chunk(b"IDAT", rows) + chunk(b"IEND", b"")
@@ -105,7 +107,8 @@ def test_thumbnail_is_not_enlarged_and_not_empty(thumbnail_of, size, expected):
 
 @pytest.mark.parametrize("format_", ["JPEG", "PNG", "WEBP"])
 def test_thumbnail_is_upright_and_keeps_only_the_colour_profile(thumbnail_of, format_):
-    photo, exif = red(), Image.Exif()
+    photo = red()
+    exif = Image.Exif()
     photo.paste(BLUE, (0, 0, 400, 600))
     exif.update({0x0112: 6, 0x013B: "the photographer"})
     profile = ImageCms.ImageCmsProfile(ImageCms.createProfile("sRGB")).tobytes()
@@ -153,7 +156,8 @@ def test_thumbnail_of_missing_object_is_plain_error(console, bucket):
 def test_cached_thumbnail_needs_right_and_unchanged_object(ask, console, sign_in_with, bucket):
     first = ask(saved(red(), "JPEG"))
     assert (first.headers["cache-control"], first.headers["vary"]) == ("private, no-cache", "Cookie")
-    path, cached = first.url.raw_path.decode(), {"if-none-match": first.headers["etag"]}
+    path = first.url.raw_path.decode()
+    cached = {"if-none-match": first.headers["etag"]}
     unchanged = console.get(path, headers=cached)
     assert (unchanged.status_code, unchanged.headers["cache-control"]) == (304, "private, no-cache")
     next_person = sign_in_with({"ListBucket": bucket})

@@ -266,7 +266,8 @@ def test_rights_for_a_folder_open_it_and_break_no_page(
     else:
         add_user(rights="admin")
         key = add_key(key_rights=rights, key_bucket=f"{bucket}/raw/")
-    visitor, base = sign_in(key), f"/buckets/{bucket}"
+    visitor = sign_in(key)
+    base = f"/buckets/{bucket}"
     folder = visitor.get("/open", params={"name": f"{bucket}/raw/"}, follow_redirects=True).text
     assert ('class="upload"' in folder, "inside.txt" in folder) == (True, rights == "read-write")
     assert visitor.put(f"{base}/file", params={"key": "raw/new.txt"}, content=b"text").is_success

@@ -108,7 +108,8 @@ def test_strange_key_is_text_in_every_list(console, s3, bucket, strange_key):
 def test_folder_is_shown_and_brought_back_as_it_was(console, s3, bucket, page, contents):
     for key in ("a/b/1", "a/2", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"old")
-    before, time = contents(), after_a_moment()
+    before = contents()
+    time = after_a_moment()
     s3.delete_object(Bucket=bucket, Key="a/b/1")
     for key in ("a/2", "a/new", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"new")

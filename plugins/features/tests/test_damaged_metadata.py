@@ -174,7 +174,8 @@ async def test_snapshot_of_damaged_row_is_given_up(services, store, bucket, sql)
 async def test_undo_does_not_take_hidden_row_for_missing_object(services, store, bucket, sql):
     await enable_versioning(store, bucket)
     await store.put(bucket, "a")
-    snapshot, time = await take_snapshot(services, store, bucket, "x"), store.now
+    snapshot = await take_snapshot(services, store, bucket, "x")
+    time = store.now
     await store.put(bucket, "a")
     sql(f"DELETE FROM current WHERE bucket_id = {snapshot}")
     with pytest.raises(MetadataDamaged):
@@ -199,17 +200,19 @@ async def test_flips_in_the_file_make_no_task_fail_or_delete_more(
         await store.delete(bucket, key)
     await store.abort(await store.begin_with_parts(bucket, "u", {"part-1": 5, "part-2": 5}))
     store.now += 9 * DAY
-    (page,), (size,) = (
-        sql(f"SELECT rootpage FROM sqlite_master WHERE name = '{table}'"),
-        sql("PRAGMA page_size"),
-    )
+    (page,) = sql(f"SELECT rootpage FROM sqlite_master WHERE name = '{table}'")
+    (size,) = sql("PRAGMA page_size")
     await store.close()
-    path, rng, now = tmp_path / "metadata.db", random.Random(table), store.now
-    intact, start = path.read_bytes(), (page - 1) * size
+    path = tmp_path / "metadata.db"
+    rng = random.Random(table)
+    now = store.now
+    intact = path.read_bytes()
+    start = (page - 1) * size
 
     async def removed_blobs(content):
         path.write_bytes(content)
-        removed, store.now = set(), now
+        removed = set()
+        store.now = now
 
         async def delete(name, **_):
             removed.add(name)

@@ -40,7 +40,8 @@ def test_third_key_is_refused(iam, new_user):
 
 
 def test_key_of_another_user_cannot_be_changed(iam, new_user):
-    one, other = new_user(), new_user()
+    one = new_user()
+    other = new_user()
     with refused("NoSuchEntity", 404):
         iam.delete_access_key(UserName=one.user, AccessKeyId=other.access_key)
 
@@ -73,7 +74,8 @@ def test_day_of_the_last_use_is_recorded(iam, connect, new_user):
 
 def test_key_is_replaced_under_load_without_a_failed_request(iam, connect, new_user, bucket):
     old_pair = new_user(allow("s3:GetObject", f"{bucket}/*"))
-    user, old_key = {"UserName": old_pair.user}, {"AccessKeyId": old_pair.access_key}
+    user = {"UserName": old_pair.user}
+    old_key = {"AccessKeyId": old_pair.access_key}
     old = connect("s3", old_pair)
     with ThreadPoolExecutor(4) as threads:
 

@@ -24,7 +24,8 @@ def details(iam, *kinds):
 
 
 def test_authorization_details_include_all_policies_of_a_user(iam, new_user, name):
-    pair, document = new_user(allow("s3:GetObject")), policy(allow("s3:ListBucket"))
+    pair = new_user(allow("s3:GetObject"))
+    document = policy(allow("s3:ListBucket"))
     own = iam.create_policy(PolicyName=name, PolicyDocument=document)["Policy"]["Arn"]
     iam.create_group(GroupName=name)
     iam.put_group_policy(GroupName=name, PolicyName="p", PolicyDocument=document)

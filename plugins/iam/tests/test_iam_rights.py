@@ -30,7 +30,8 @@ def adding(connect):
 
 
 def test_user_with_right_to_its_own_keys_cannot_create_keys_for_others(connect, adding, new_user):
-    pair, other = new_user(OF_ITSELF), new_user()
+    pair = new_user(OF_ITSELF)
+    other = new_user()
     own = connect("iam", pair).create_access_key()["AccessKey"]
     assert own["UserName"] == pair.user
     arn = connect("sts", pair).get_caller_identity()["Arn"]
@@ -61,7 +62,8 @@ def test_deny_for_a_user_ignores_the_case_of_its_name(connect, new_user):
 
 
 def test_rename_of_a_user_requires_the_right_to_both_names(connect, new_user):
-    client, name = connect("iam", pair := new_user(OF_ITSELF)), pair.user
+    client = connect("iam", pair := new_user(OF_ITSELF))
+    name = pair.user
     for changed in ({"NewUserName": f"{name}-2"}, {"NewPath": "/bosses/"}):
         with refused("AccessDenied", 403):
             client.update_user(UserName=name, **changed)
@@ -75,7 +77,8 @@ def test_number_of_thousands_of_digits_is_refused(adding):
 
 def test_right_to_own_user_allows_no_action_on_other_entities(iam, server, new_user, name):
     """Each action gets all parameters with names, and only ``UserName`` names the permitted user."""
-    pair, other = new_user(OF_ITSELF), new_user()
+    pair = new_user(OF_ITSELF)
+    other = new_user()
     iam.create_group(GroupName=name)
     arn = iam.create_policy(PolicyName=name, PolicyDocument=policy(allow("s3:GetObject")))["Policy"]["Arn"]
     iam.create_policy_version(PolicyArn=arn, PolicyDocument=policy(allow("s3:ListBucket")))
@@ -103,7 +106,8 @@ def test_right_to_own_user_allows_no_action_on_other_entities(iam, server, new_u
         "NewPath": "/",
         "SetAsDefault": "true",
     }
-    before, done = others(), set()
+    before = others()
+    done = set()
     connection = BlockingClient(server.url, pair.access_key, Secret(pair.secret_key), "us-east-1")
     first = BlockingClient(server.url, FIRST.access_key, Secret(FIRST.secret_key), "us-east-1")
     with closing(connection) as client, closing(first):

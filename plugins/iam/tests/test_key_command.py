@@ -193,7 +193,8 @@ def test_key_has_only_its_rights_until_it_expires(run, connect, name, bucket):
 @pytest.mark.full
 def test_key_has_the_policy_of_a_file(run, connect, name, bucket, tmp_path):
     run("add", name, "--rights", "read-write")
-    file, document = tmp_path / "policy.json", policy(allow("s3:GetObject", f"{bucket}/a"))
+    file = tmp_path / "policy.json"
+    document = policy(allow("s3:GetObject", f"{bucket}/a"))
     file.write_text("{")
     assert "policy.json is not a valid JSON policy" in run("key", name, "--policy", str(file))[2]
     file.write_text(f"\r\n{document}\r\n", "utf-16")

@@ -48,10 +48,8 @@ def test_attached_policy_gives_the_rights_of_its_default_version(iam, connect, n
 
 
 def test_policy_of_a_group_applies_to_its_users(iam, connect, new_user, new_policy, bucket, name):
-    pair, arn = (
-        new_user(),
-        new_policy({**allow("s3:PutObject"), "Resource": "arn:aws:s3:::*/${aws:username}"}),
-    )
+    pair = new_user()
+    arn = new_policy({**allow("s3:PutObject"), "Resource": "arn:aws:s3:::*/${aws:username}"})
     iam.create_group(GroupName=name)
     iam.attach_group_policy(GroupName=name, PolicyArn=arn)
     iam.add_user_to_group(GroupName=name, UserName=pair.user)
@@ -141,7 +139,8 @@ def test_policy_with_unsupported_elements_is_not_created(iam, new_policy, name):
 
 
 def test_policy_in_use_is_not_deleted(iam, new_user, new_policy):
-    arn, pair = new_policy(allow("s3:GetObject")), new_user()
+    arn = new_policy(allow("s3:GetObject"))
+    pair = new_user()
     iam.attach_user_policy(UserName=pair.user, PolicyArn=arn)
     with refused("DeleteConflict", 409):
         iam.delete_policy(PolicyArn=arn)
@@ -164,7 +163,9 @@ def test_policy_in_use_is_not_deleted(iam, new_user, new_policy):
 
 
 def test_entities_of_a_policy_are_filtered_by_usage(iam, new_user, new_policy, name):
-    arn, first, second = new_policy(allow("s3:GetObject")), new_user(), new_user()
+    arn = new_policy(allow("s3:GetObject"))
+    first = new_user()
+    second = new_user()
     iam.create_group(GroupName=name)
     iam.attach_group_policy(GroupName=name, PolicyArn=arn)
     iam.attach_user_policy(UserName=first.user, PolicyArn=arn)
@@ -190,7 +191,8 @@ def test_entities_of_a_policy_are_filtered_by_usage(iam, new_user, new_policy, n
 
 
 def test_policies_are_listed_by_scope_path_and_use(iam, new_user, new_policy, name):
-    arn, pair = new_policy(allow("s3:GetObject"), Path=f"/{name}/"), new_user()
+    arn = new_policy(allow("s3:GetObject"), Path=f"/{name}/")
+    pair = new_user()
     iam.attach_user_policy(UserName=pair.user, PolicyArn=f"{MANAGED}AmazonS3ReadOnlyAccess")
 
     def arns(**filters):

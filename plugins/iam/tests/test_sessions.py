@@ -185,13 +185,16 @@ def test_invalid_session_is_refused_with_the_cause(connect, parameters, error):
 
 
 def test_damaged_or_missing_token_is_refused(connect, new_session, bucket):
-    session, other = new_session(FIRST), new_session(FIRST)
+    session = new_session(FIRST)
+    other = new_session(FIRST)
 
     def outcomes(pair):
-        s3, sts = connect("s3", pair), connect("sts", pair)
+        s3 = connect("s3", pair)
+        sts = connect("sts", pair)
         return outcome(s3.list_objects_v2, Bucket=bucket), outcome(sts.get_caller_identity)
 
-    token, invalid = session.token, ("400 InvalidToken", "403 InvalidClientTokenId")
+    token = session.token
+    invalid = ("400 InvalidToken", "403 InvalidClientTokenId")
     for damaged in (other.token, token[:-1], token[1:], token + "A", token.partition(".")[0], "x", "ä"):
         assert outcomes(session) == ("", "")  # the signer is in the cache
         assert outcomes(replace(session, token=damaged)) == invalid

@@ -59,7 +59,8 @@ def test_list_has_equal_output_with_one_call_for_each_user_and_with_fewer_rights
         iam.create_group(GroupName=group)
         iam.add_user_to_group(GroupName=group, UserName=name)
     lister = new_user({"Effect": "Allow", "Action": ["iam:List*", "iam:GetUserPolicy"], "Resource": "*"})
-    calls, call = Counter(), Client.iam
+    calls = Counter()
+    call = Client.iam
 
     async def counted(client, action, **parameters):
         calls[action] += 1

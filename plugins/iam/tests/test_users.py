@@ -102,7 +102,8 @@ def test_policy_that_is_not_understood_is_refused(iam, new_user, document):
 
 
 def test_get_caller_identity_returns_the_caller(connect, new_user):
-    root, pair = connect("sts").get_caller_identity(), new_user()
+    root = connect("sts").get_caller_identity()
+    pair = new_user()
     assert root["Arn"] == f"arn:aws:iam::{root['Account']}:root"
     user = connect("sts", pair).get_caller_identity()
     assert (user["Account"], user["Arn"]) == (

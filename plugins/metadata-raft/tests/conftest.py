@@ -76,14 +76,16 @@ class MemoryLog(Log):
 
     async def renew(self, generation: Generation) -> None:
         if generation != self.generation:
-            self.entries, self.first = [b""] * (generation.first - 1), generation.first
+            self.entries = [b""] * (generation.first - 1)
+            self.first = generation.first
         self.generation = generation
 
     async def entry(self, index: int) -> bytes | None:
         return self.entries[index - 1] if self.first <= index <= len(self.entries) else None
 
     async def status(self) -> LogStatus:
-        last, size = len(self.entries), sum(map(len, self.entries[self.first - 1 :]))
+        last = len(self.entries)
+        size = sum(map(len, self.entries[self.first - 1 :]))
         return LogStatus(first=self.first, last=last, size=size, leader="memory", members=("memory",))
 
 

@@ -57,7 +57,8 @@ async def pair(tmp_path: Path, memory_log: Any, monkeypatch: pytest.MonkeyPatch)
     two._ids = 1 << 32
     await one.open()
     await two.open()
-    one.engine.source, two.engine.source = two.engine, one.engine
+    one.engine.source = two.engine
+    two.engine.source = one.engine
     bucket = await one.make_bucket()
     await one.copy(bucket, "copy", await one.new_object(bucket, "k", blob="shared"))
     yield one, two, bucket

@@ -29,7 +29,9 @@ pytestmark = pytest.mark.anyio
 async def test_node_with_different_metadata_stops_and_reports_it(
     nodes: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
-    one, two, odd = await nodes("one"), await nodes("two"), await nodes("odd")
+    one = await nodes("one")
+    two = await nodes("two")
+    odd = await nodes("odd")
     odd.engine._writer.replica._chain = b"as if an entry had been another one"
     bucket = await one.make_bucket()
     await async_wait_for(lambda: odd.engine._writer.has_failed)
@@ -71,7 +73,8 @@ async def test_node_ahead_of_the_log_stops_until_a_new_log_begins(nodes: Any, me
 
 
 async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     two.engine._writer.replica._chain = b"as if an entry had been another one"
     for store in one, two:
         await async_wait_for(lambda engine=store.engine: engine.recovery.reason)
@@ -84,11 +87,13 @@ async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
 async def test_node_with_more_writes_than_a_new_log_keeps_its_database(
     nodes: Any, memory_log: Any, tmp_path: Path
 ) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
     await one.close()
     await two.put(bucket, "k")
-    memory_log.reachable, copy = False, tmp_path / "copy.db"
+    memory_log.reachable = False
+    copy = tmp_path / "copy.db"
     copy_database(tmp_path / "one" / "metadata.db", copy)
     with closing(schema.open_writer(copy, durable=False, new_store_id=str)) as connection:
         source = Replica(connection, lambda *_: None, name="", run="")

@@ -49,7 +49,8 @@ class TestNode(TestNodeWrites, MetadataKit):
 
 
 async def test_nodes_have_one_store_id_and_one_state(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     assert one.engine.store_id == two.engine.store_id
     bucket = await one.make_bucket()
     await one.put(bucket, "k", data=b"bytes")
@@ -110,7 +111,8 @@ async def test_clients_answered_together_share_the_next_entry(
     bucket = await store.make_bucket()
     commands = store.engine._writer
     await asyncio.gather(*(store.put(bucket, f"k-{number}") for number in range(4)))
-    returning, writes = commands._expected_commands, []
+    returning = commands._expected_commands
+    writes = []
     while len(writes) < returning - 1:
         writes.append(asyncio.create_task(store.put(bucket, f"k-{len(writes)}")))
         await async_wait_for(lambda: commands.length == len(writes))
@@ -126,9 +128,11 @@ async def test_write_error_names_node_with_full_disk(
 ) -> None:
     monkeypatch.setattr(sqlite_engine, "COMMAND_TIMEOUT", 0.1)
     monkeypatch.setattr(in_service, "SILENCE", 4000)
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
-    memory_log.reachable, memory_log.fault = False, "no space left on device"
+    memory_log.reachable = False
+    memory_log.fault = "no space left on device"
     await async_wait_for(lambda: "no space" in two.engine._writer.standstill)
     with pytest.raises(MetadataOutage, match="no space left on device"):
         await two.put(bucket, "k")
@@ -136,7 +140,8 @@ async def test_write_error_names_node_with_full_disk(
     with pytest.raises(MetadataFull, match=r"log cannot be written on .*: no space left on device"):
         await two.put(bucket, "k")
     assert any("no space left on device" in record.message for record in caplog.records)
-    memory_log.reachable, memory_log.fault = True, ""
+    memory_log.reachable = True
+    memory_log.fault = ""
     await async_wait_for(lambda: two.engine._writer.refusal is None)
     await two.put(bucket, "k")
 
@@ -173,7 +178,8 @@ async def test_without_a_majority_writes_are_refused_until_there_is_one(
 async def test_node_without_log_and_other_nodes_is_not_ready_and_never_answers_404(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    one, two = await nodes("one"), await nodes("two", cut_off="answer")
+    one = await nodes("one")
+    two = await nodes("two", cut_off="answer")
     assert not one.engine.is_cut_off
     await one.engine.check()
     memory_log.reachable = False
@@ -248,7 +254,8 @@ async def test_entry_that_cannot_be_applied_stops_the_node(
 
 
 async def test_garbage_record_is_deleted_after_all_nodes_deleted_their_copies(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
     for number in range(5):
         await one.put(bucket, "k", blob=f"blob-{number}")
@@ -267,7 +274,8 @@ async def test_garbage_record_is_deleted_after_all_nodes_deleted_their_copies(no
 
 
 async def test_garbage_that_another_node_reads_is_kept(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
     await one.put(bucket, "k", blob="old")
     with two.engine.reading():

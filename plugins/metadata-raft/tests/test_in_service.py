@@ -70,7 +70,8 @@ class Cluster:
                     self.stale += node.applied < self.answered
 
     def break_something(self, now: int) -> None:
-        chance, names = self.random.random, list(self.nodes)
+        chance = self.random.random
+        names = list(self.nodes)
         node = self.nodes[self.random.choice(names)]
         if chance() < 0.008:
             node.cut_from_log[self.random.choice(("to", "from"))] = now + self.random.choice(
@@ -125,7 +126,8 @@ class Cluster:
             elif self.random.random() > self.loss:
                 late.append((due, entry))
         self.proposed = late
-        under_way, self.messages = self.messages, []
+        under_way = self.messages
+        self.messages = []
         for message in under_way:
             due, sender, receiver, applied = message
             if due <= now and self.nodes[receiver].paused <= now:
@@ -160,7 +162,8 @@ class Cluster:
 
     def apply(self, node: Node, entries: list[dict[str, Any]], now: int) -> None:
         """As on a real node, the roster has the whole batch before the first note is processed."""
-        service, results = node.service, []
+        service = node.service
+        results = []
         for index, entry in enumerate(entries, node.applied + 1):
             valid = "note" in entry and service.roster.apply(index, entry["note"])
             results.append((index, entry, valid, service.roster.serving))
@@ -326,7 +329,8 @@ def test_node_out_of_service_refuses_writes_unless_it_keeps_up(reason: str) -> N
     cluster = Stalls(3)
     cluster.stall([0])
     cluster.wait(2000)
-    service, now = cluster[0].service, cluster.now
+    service = cluster[0].service
+    now = cluster.now
     assert service.is_out
     assert service.accepts_writes(now)
     if reason == "stall":

@@ -41,12 +41,15 @@ async def test_starting_member_catches_up_before_it_answers(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(writer, "START_TIMEOUT", 0.6)
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
     await two.close()
     await one.put(bucket, "k")
-    follow, later = memory_log.follow, asyncio.Event()
-    send, connected = memory_log.send, asyncio.Event()
+    follow = memory_log.follow
+    later = asyncio.Event()
+    send = memory_log.send
+    connected = asyncio.Event()
 
     async def send_later(message: bytes) -> None:
         if connected.is_set():
@@ -66,7 +69,8 @@ async def test_starting_member_catches_up_before_it_answers(
 
 
 async def test_member_that_returns_with_new_address_is_reachable(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     # The node was killed and restarted before the log has taken it out of service.
     two.engine._writer.service.address = "moved:1"
     await async_wait_for(lambda: "moved:1" in {member.address for member in one.engine.membership.members})
@@ -79,7 +83,8 @@ async def test_new_disk_with_the_id_of_a_member_elsewhere_is_refused(nodes: Any)
 
 
 async def test_garbage_records_do_not_wait_for_removed_node(nodes: Any) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     bucket = await one.make_bucket()
     await one.put(bucket, "k", blob="old")
     await one.delete(bucket, "k")
@@ -99,7 +104,8 @@ async def test_garbage_records_do_not_wait_for_removed_node(nodes: Any) -> None:
 async def test_removed_node_does_not_return_automatically(
     nodes: Any, memory_log: Any, tmp_path: Path
 ) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     name = two.engine.membership.me.id
     await two.close()
     await one.engine.remove_member(name)
@@ -117,7 +123,8 @@ async def test_removed_node_does_not_return_automatically(
 async def test_removed_node_learns_its_removal_from_a_database_copy(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     await two.close()
     await one.engine.remove_member(two.engine.membership.me.id)
     await memory_log.truncate(len(memory_log.entries))
@@ -129,7 +136,8 @@ async def test_removed_node_learns_its_removal_from_a_database_copy(
 async def test_node_that_lacks_truncated_entries_copies_database_of_another_node(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    one, away = await nodes("one"), await nodes("away")
+    one = await nodes("one")
+    away = await nodes("away")
     bucket = await one.make_bucket()
     await one.put(bucket, "k", data=b"old")
     name = away.engine.membership.me.id
@@ -176,7 +184,8 @@ async def test_new_node_asks_again_for_a_copy_after_an_election(
     bucket = await one.make_bucket()
     for number in range(10):
         await one.put(bucket, f"{number}")
-    copying, refused = Copying(monkeypatch, lambda: one), []
+    copying = Copying(monkeypatch, lambda: one)
+    refused = []
     fetch = Node._fetch
 
     async def refuse_first(engine: Node, *, wait: bool) -> Path:
@@ -224,7 +233,8 @@ async def test_store_of_one_server_becomes_a_cluster(
 async def test_data_of_last_node_works_for_single_server_and_new_cluster(
     nodes: Any, memory_log: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    one, lost = await nodes("one"), await nodes("lost")
+    one = await nodes("one")
+    lost = await nodes("lost")
     bucket = await lost.make_bucket()
     await lost.put(bucket, "k", data=b"bytes")
     await one.engine.current()
@@ -258,7 +268,8 @@ async def test_log_is_truncated_up_to_entries_that_nodes_in_service_need(
 ) -> None:
     monkeypatch.setattr(engine_module, "SYNC_INTERVAL", 0.1)
     monkeypatch.setattr(engine_module, "POLL_INTERVAL", 0.05)
-    one, two = await nodes("one", log_bytes=2000), await nodes("two", log_bytes=2000)
+    one = await nodes("one", log_bytes=2000)
+    two = await nodes("two", log_bytes=2000)
     bucket = await one.make_bucket()
     for number in range(20):
         await one.put(bucket, f"k-{number}", data=bytes(500))
@@ -273,7 +284,8 @@ async def test_log_is_truncated_up_to_entries_that_nodes_in_service_need(
 async def test_node_that_has_left_refuses_its_old_log_and_keeps_its_data(
     nodes: Any, memory_log: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_truncated: bool
 ) -> None:
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     Copying(monkeypatch, lambda: one)
     bucket = await one.make_bucket()
     await two.close()
@@ -293,7 +305,8 @@ async def test_node_that_has_left_refuses_its_old_log_and_keeps_its_data(
 
 
 async def test_leave_warns_of_the_files_on_other_nodes(nodes: Any, tmp_path: Path, capsys: Any) -> None:
-    one, _ = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    _ = await nodes("two")
     await one.engine.current()
     await one.close()
     leave(tmp_path / "one" / "metadata.db")

@@ -30,7 +30,8 @@ async def written_log(
     folder: Path, copies: int, entries: Sequence[tuple[int, bytes]]
 ) -> AsyncIterator[tuple[NatsLog, dict[str, NatsServer]]]:
     """A log with these entries, and its servers by the names of their folders."""
-    hosts, port = [f"127.0.57.{number + 1}" for number in range(copies)], free_port()
+    hosts = [f"127.0.57.{number + 1}" for number in range(copies)]
+    port = free_port()
 
     async def routes() -> list[str]:
         return [f"{host}:{port + 1}" for host in hosts]

@@ -29,7 +29,8 @@ async def test_new_command_is_refused_until_every_node_supports_it(
     """This happens in a rolling upgrade. KeepAccount stands for a command of the newer release."""
     monkeypatch.setattr(c.KeepAccount, "level", LEVEL + 1)
     monkeypatch.setattr(level_agreement, "TIMEOUT", 2500)
-    one, two = await nodes("one"), await nodes("two")
+    one = await nodes("one")
+    two = await nodes("two")
     monkeypatch.setattr(schema, "FEATURE_LEVEL", LEVEL + 1)
 
     async def new_command(store: Store) -> str:
@@ -52,7 +53,8 @@ async def test_notifications_are_refused_until_every_node_knows_their_events(
 ) -> None:
     """Until then, all nodes store the events that the older release knows."""
     monkeypatch.setattr(level_agreement, "TIMEOUT", 2500)
-    new, old = await nodes("new"), await nodes("old", feature_level=c.EVENT_LEVEL - 1)
+    new = await nodes("new")
+    old = await nodes("old", feature_level=c.EVENT_LEVEL - 1)
     bucket = await new.make_bucket()
     await new.put(bucket, "k")
     await new.apply(c.FollowEvents, sinks=("sink",))
@@ -78,7 +80,8 @@ async def test_version_is_restored_on_all_nodes_once_every_node_knows_the_comman
     nodes: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(level_agreement, "TIMEOUT", 2500)
-    new, old = await nodes("new"), await nodes("old", feature_level=c.RESTORE_LEVEL - 1)
+    new = await nodes("new")
+    old = await nodes("old", feature_level=c.RESTORE_LEVEL - 1)
     bucket = await new.make_bucket(documents={VERSIONING: b"Enabled"})
     first = await new.put(bucket, "k", data=b"first")
     time = new.now

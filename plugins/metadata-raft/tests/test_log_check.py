@@ -56,7 +56,8 @@ async def check(log: Any, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[LogC
 
 async def is_confirmed(check: LogCheck, log: KeptLog) -> bool:
     """Whether a proposal may begin after enough checks for any finding."""
-    waiting, end = asyncio.create_task(check.confirmed()), log.questions + log_check.SHORT_ANSWERS + 2
+    waiting = asyncio.create_task(check.confirmed())
+    end = log.questions + log_check.SHORT_ANSWERS + 2
     async with asyncio.timeout(60):
         while not waiting.done() and log.questions < end:
             await asyncio.sleep(0)
@@ -104,7 +105,8 @@ async def test_result_expires_while_the_log_has_no_leader(
     check: LogCheck, log: KeptLog, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await check.passed()
-    elected, log.state = log.state, replace(log.state, leader="", keepers=())
+    elected = log.state
+    log.state = replace(log.state, leader="", keepers=())
     monkeypatch.setattr(log_check, "clock", lambda: 1000 + log_check.TRUST)
     assert not await is_confirmed(check, log)
     assert not check.may_apply
@@ -113,7 +115,8 @@ async def test_result_expires_while_the_log_has_no_leader(
 
 
 async def test_entries_that_were_read_before_the_check_are_read_again(check: LogCheck, log: Any) -> None:
-    histories, decoded = [b"of the earlier leader", b"of the checked leader"], asyncio.Queue[bytes]()
+    histories = [b"of the earlier leader", b"of the checked leader"]
+    decoded = asyncio.Queue[bytes]()
 
     async def follow(after: int) -> AsyncIterator[list[tuple[int, bytes]]]:
         if len(histories) == 2:
@@ -125,7 +128,8 @@ async def test_entries_that_were_read_before_the_check_are_read_again(check: Log
         raise asyncio.CancelledError
 
     log.follow = follow
-    replica, listener = SimpleNamespace(joined=True, index=3), SimpleNamespace(decode=decode)
+    replica = SimpleNamespace(joined=True, index=3)
+    listener = SimpleNamespace(decode=decode)
     connection = SimpleNamespace(execute=lambda query: SimpleNamespace(fetchone=lambda: (0, "main", "")))
     follower = Follower(connection, log, replica, check, listener, fetch=None, free_disk_space=None)
     follower.start()
@@ -160,7 +164,8 @@ async def test_new_connection_finds_lost_entries_until_they_are_back(
 ) -> None:
     check.process_message("b", 2, has_passed=True)
     assert await is_confirmed(check, log)
-    log.entries, log.connections = entries, 2
+    log.entries = entries
+    log.connections = 2
     assert not await is_confirmed(check, log)
     assert finding in check.finding
     assert not check.has_passed

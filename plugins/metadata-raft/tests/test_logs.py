@@ -322,7 +322,8 @@ async def test_cancelled_follower_always_ends(clients: list[Log]) -> None:
 
 def cancel_who_closes(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the first close of a NATS client raise CancelledError, as it can if the server disconnects."""
-    close, closed = NatsClient._close, []
+    close = NatsClient._close
+    closed = []
 
     async def cancel_first(client: NatsClient, *arguments: Any) -> None:
         await close(client, *arguments)
@@ -351,7 +352,9 @@ async def test_nats_client_gets_messages_after_first_connection_failed(
 
     server = Nats(tmp_path, None)
     impostor = await asyncio.start_server(break_off, "127.0.0.1", server._port)
-    log, other, heard = server.client(), server.client(), asyncio.Event()
+    log = server.client()
+    other = server.client()
+    heard = asyncio.Event()
     log.set_receiver(lambda message: heard.set())
     try:
         await log.start()

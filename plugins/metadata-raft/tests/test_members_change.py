@@ -24,7 +24,8 @@ def make(tmp_path: Path) -> Iterator[Callable[..., Node]]:
 
     def one(number: int, *, launch: bool = True, **cluster: Any) -> Node:
         settings = {"discovery": "gossip", "peers": [f"{loopback}.1:{PORT}"], **cluster}
-        folder, address = tmp_path / f"node-{number}", f"{loopback}.{number}"
+        folder = tmp_path / f"node-{number}"
+        address = f"{loopback}.{number}"
         node = Node(folder, address, None, {"cluster": settings}, {}, None)
         made.append(node)
         if launch:

@@ -84,7 +84,8 @@ def test_name_that_may_not_resolve_is_refused_if_the_peers_are_addresses(tmp_pat
 
 
 def test_certificate_without_usages_of_an_authority_needs_only_the_name_of_its_node(tmp_path):
-    expired, authority = issue(is_authority=True, days=(-9, -1)), issue(is_authority=True, usages=())
+    expired = issue(is_authority=True, days=(-9, -1))
+    authority = issue(is_authority=True, usages=())
     section = issue(["node-1"], issuer=authority, usages=()).write(tmp_path, expired, authority)
     assert NatsTls(settings(section, REFERENCE)).own_host() == "node-1"
 

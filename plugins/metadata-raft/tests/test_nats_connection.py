@@ -115,7 +115,8 @@ async def test_connection_to_the_only_server_is_closed_while_it_is_silent(server
 async def test_server_that_does_not_lead_to_the_log_is_replaced_after_unanswered_proposals(
     tmp_path: Path, servers: list[Server]
 ) -> None:
-    other, lonely = servers[1], Server(tmp_path / "lonely", keeps=False)
+    other = servers[1]
+    lonely = Server(tmp_path / "lonely", keeps=False)
     await lonely.start()
     waiting = connection(lonely, heard=[])  # the node would choose the other server until this one answers
     waiting.start()
@@ -131,7 +132,8 @@ async def test_server_that_does_not_lead_to_the_log_is_replaced_after_unanswered
 
 
 async def test_only_a_server_with_another_password_refuses_it(servers: list[Server]) -> None:
-    address, node = servers[0].address, connection(servers[0], heard=[])
+    address = servers[0].address
+    node = connection(servers[0], heard=[])
     node.start()
     await async_wait_for(lambda: is_connected(node))
     await node.stop()
@@ -146,7 +148,8 @@ async def test_output_of_the_server_is_moved_to_a_second_file_when_it_is_long(
     monkeypatch.setattr(nats_server, "OUTPUT_BYTES", 100)
     server = Server(tmp_path / "server")
     await server.start()
-    output, older = tmp_path / "server" / "server.log", tmp_path / "server" / "server.log.1"
+    output = tmp_path / "server" / "server.log"
+    older = tmp_path / "server" / "server.log.1"
     await async_wait_for(lambda: older.exists() and b"Server is ready" in older.read_bytes())
     await async_wait_for(lambda: output.stat().st_size == 0)
     await server.stop()

@@ -96,7 +96,8 @@ async def test_route_gets_the_host_that_its_server_announces(tmp_path):
     routes = VerifiableRoutes(tls)
     silent = f"127.0.0.1:{free_port() + 1}"
     async with serving(tmp_path / "log", tls) as port:
-        by_address, by_name = f"127.0.0.1:{port + 1}", f"localhost:{port + 1}"
+        by_address = f"127.0.0.1:{port + 1}"
+        by_name = f"localhost:{port + 1}"
         assert await routes.translate([by_address, by_name, silent]) == {by_name, silent}
     assert await routes.translate([by_address]) == {by_name}
 

@@ -98,7 +98,8 @@ async def test_node_reports_full_disk_end_of_service_and_stop(tmp_path: Path, me
 async def test_log_copy_counts_while_its_node_is_in_service_and_was_current(memory_log, monkeypatch) -> None:
     monkeypatch.setattr(node_problems, "SAMPLE_INTERVAL", 0)
     members = [Member(id, id) for id in "abcd"]
-    membership, check = Membership(members[0]), node_problems.LogCopies()
+    membership = Membership(members[0])
+    check = node_problems.LogCopies()
 
     async def has_problem(current: str, number: int, out: str = "") -> bool:
         async def status() -> LogStatus:

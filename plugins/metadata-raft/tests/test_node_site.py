@@ -39,7 +39,8 @@ def test_roster_ignores_sites_below_their_level():
 
 
 def test_only_a_changed_site_changes_the_number_and_a_dump_keeps_it():
-    roster, loaded = Roster(), Roster()
+    roster = Roster()
+    loaded = Roster()
     roster.apply(1, note("in"), has_sites=True)
     roster.apply(2, note("beat"), has_sites=True)
     roster.apply(3, note("beat", Site(), disk="another"), has_sites=True)

@@ -28,7 +28,8 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Node]]:
 
 
 def put(node: Node, *keys: str) -> dict[str, bytes]:
-    content, s3 = {key: os.urandom(SIZE) for key in keys}, client(node)
+    content = {key: os.urandom(SIZE) for key in keys}
+    s3 = client(node)
     for key, data in content.items():
         s3.put_object(Bucket="bucket", Key=key, Body=data)
     return content
@@ -127,7 +128,8 @@ def test_files_are_read_and_deleted_through_every_node_while_one_is_dead(nodes: 
 def test_node_that_stood_still_refuses_no_write_for_something_that_it_has_missed(nodes: list[Node]) -> None:
     stopped = next(node for node in nodes if node is not max(nodes, key=lambda one: one.elected))
     other = next(node for node in nodes if node is not stopped)
-    s3, wire = client(other), Wire(stopped)
+    s3 = client(other)
+    wire = Wire(stopped)
     with ExitStack() as stack:
         stopped.signal(SIGSTOP)
         try:
@@ -153,7 +155,8 @@ def test_node_that_stood_still_refuses_no_write_for_something_that_it_has_missed
 def test_node_without_contact_returns_its_objects_and_never_404(
     nodes: list[Node],
 ) -> None:
-    last, others = nodes[2], nodes[:2]
+    last = nodes[2]
+    others = nodes[:2]
     content = put(last, "known")
     wire = Wire(last)
     for node in others:

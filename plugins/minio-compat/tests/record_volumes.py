@@ -138,7 +138,8 @@ def version_answers(s3, bucket, listed):
     if "ETag" not in listed:
         return answer
     reply = s3.get_object(**address)
-    checksums, tags = {}, []
+    checksums = {}
+    tags = []
     with suppress(ClientError):  # one release answers 500 for some objects that it can download
         tags = s3.get_object_tagging(**address)["TagSet"]
         checksums = s3.head_object(**address, ChecksumMode="ENABLED")["ResponseMetadata"]["HTTPHeaders"]

@@ -59,7 +59,9 @@ async def test_plain_body_is_refused(body):
 
 
 async def test_keys_are_derived_one_at_a_time_and_the_queue_is_bounded(monkeypatch):
-    release, running, overlaps = threading.Event(), threading.Lock(), []
+    release = threading.Event()
+    running = threading.Lock()
+    overlaps = []
 
     def slow_derive(*arguments):
         overlaps.append(running.locked())
@@ -82,7 +84,8 @@ async def test_keys_are_derived_one_at_a_time_and_the_queue_is_bounded(monkeypat
 
 
 async def test_user_with_a_full_queue_does_not_delay_another(monkeypatch):
-    order, all_are_waiting = [], threading.Event()
+    order = []
+    all_are_waiting = threading.Event()
 
     def derive(secret, *_):
         assert all_are_waiting.wait(PATIENCE)

@@ -14,8 +14,12 @@ from bleepstore_minio_compat.dialect.rules import MinioDialect
 ACCOUNT = Account(id="first", display_name="root")
 ANN = User(name="ann", id="AIDA1", arn="")
 OPERATIONS = {"GetObject": "s3:GetObject", "DeleteObjects": "s3:DeleteObject", "ListObjects": "s3:ListBucket"}
-TAG, TAG_KEYS, SOURCE = "s3:ExistingObjectTag/kind", "s3:RequestObjectTagKeys", "s3:x-amz-copy-source"
-HOLDS, FAILS, ONLY_DENY = (True, True), (False, False), (False, True)
+TAG = "s3:ExistingObjectTag/kind"
+TAG_KEYS = "s3:RequestObjectTagKeys"
+SOURCE = "s3:x-amz-copy-source"
+HOLDS = (True, True)
+FAILS = (False, False)
+ONLY_DENY = (False, True)
 """The results in an allow and in a deny."""
 
 
@@ -92,7 +96,8 @@ def test_header_does_not_give_an_object_a_tag():
 
 
 def test_upload_has_no_signature_age_for_an_allow():
-    age, query = ("NumericLessThan", "s3:signatureAge", 1000), {"X-Amz-Date": "19700101T000000Z"}
+    age = ("NumericLessThan", "s3:signatureAge", 1000)
+    query = {"X-Amz-Date": "19700101T000000Z"}
     assert results(*age, "GetObject", query=query) == HOLDS
     assert results(*age, "PutObject", query=query) == ONLY_DENY
 

@@ -200,7 +200,8 @@ def test_large_file_that_is_no_xl_meta_is_not_read(root, start):
     os.truncate(root / "plain/small/xl.meta", xl_meta.MAX_SIZE)
     tracemalloc.start()
     try:
-        detail, (_, peak) = result(root, "small").detail, tracemalloc.get_traced_memory()
+        detail = result(root, "small").detail
+        (_, peak) = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
     assert (detail.startswith("xl.meta"), peak < 8 * MIB) == (True, True)
@@ -251,7 +252,8 @@ def test_walk_does_not_keep_objects(root):
 
 
 def test_unreadable_bucket_metadata_is_reported(root):
-    volume, path = Volume.open(root), root / METADATA
+    volume = Volume.open(root)
+    path = root / METADATA
     data = path.read_bytes()
     path.write_bytes(data.replace(b"GOVERNANCE", b"COMPLIANCE"))
     assert "the data has the ETag" in volume.bucket("settings").problem.detail

@@ -23,7 +23,9 @@ def volumes(tmp_path_factory):
 @pytest.mark.parametrize("release", RELEASES)
 def test_reader_returns_keys_groups_and_the_policy_in_the_token(volumes, release):
     files = IdentityFiles(Volume.open(volumes / release))
-    users, accounts, policies = files.users(), files.service_accounts(), files.policies()
+    users = files.users()
+    accounts = files.service_accounts()
+    policies = files.policies()
     assert users["ann"].secret_key.matches("secret-of-616e6e")
     assert [name for name, key in (users | accounts).items() if not key.is_enabled] == ["off", "ann-off"]
     assert [name for name, key in (users | accounts).items() if key.expires] == ["ann-until"]

@@ -21,7 +21,10 @@ PARQUET = {"Parquet": {}}
 class BytesChannel(ServerChannel):
     def __init__(self, data, piece):
         super().__init__(None, None, len(data))
-        self.data, self.piece, self.result, self.error = data, piece, b"", None
+        self.data = data
+        self.piece = piece
+        self.result = b""
+        self.error = None
 
     def read(self, start, length):
         return self.data[start : start + length]

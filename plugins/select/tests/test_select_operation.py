@@ -127,7 +127,8 @@ def test_parquet_query_reads_only_its_ranges(server):
 
 @pytest.mark.full
 def test_query_needs_the_right_of_get_object_and_can_name_a_version(server):
-    s3, other = server.s3, server.client(SECOND)
+    s3 = server.s3
+    other = server.client(SECOND)
     s3.create_bucket(Bucket="versions")
     s3.put_bucket_versioning(Bucket="versions", VersioningConfiguration={"Status": "Enabled"})
     old = s3.put_object(Bucket="versions", Key="object", Body=b"old")["VersionId"]
@@ -215,7 +216,8 @@ def test_unsigned_query_of_a_public_object_is_refused(server):
 @pytest.mark.full
 def test_account_that_holds_all_slots_delays_neither_requests_nor_query_of_another(tmp_path):
     with running(tmp_path, select={"queue_timeout": "10m"}) as server, ExitStack() as stack:
-        bystander, other = Bystander(server), server.client(THIRD)
+        bystander = Bystander(server)
+        other = server.client(THIRD)
         unread = []
 
         def query_next_to_unread_results():

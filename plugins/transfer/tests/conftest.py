@@ -58,7 +58,9 @@ class Place:
     """A store with a cloud or a local directory."""
 
     def __init__(self, folder: Path, backend: str, upstream: Upstream, patch: pytest.MonkeyPatch) -> None:
-        self.folder, self.upstream, self._patch = folder, upstream, patch
+        self.folder = folder
+        self.upstream = upstream
+        self._patch = patch
         sections = {
             "metadata.sqlite": SqliteSettings(path=folder / "metadata.db"),
             "storage.local": LocalSettings(root_dir=folder / "objects"),
@@ -78,13 +80,16 @@ class Place:
     def run(self, name: str, *options: object, terminal: bool = False) -> Ran:
         """Run a command like the command line."""
         (spec,) = (spec for spec in plugin.bleepstore_commands() if spec.name == name)
-        parser, command = ArgumentParser(), import_module(spec.module)
+        parser = ArgumentParser()
+        command = import_module(spec.module)
         parser.set_defaults(directory=None)
         command.configure(parser)
         arguments = parser.parse_args([str(option) for option in options])
-        arguments.settings, arguments.plugins = self.settings, self._plugins
+        arguments.settings = self.settings
+        arguments.plugins = self._plugins
         arguments.open_store = partial(open_store, self.settings, self._plugins)
-        out, err = io.StringIO(), io.StringIO()
+        out = io.StringIO()
+        err = io.StringIO()
         err.isatty = lambda: terminal  # type: ignore[method-assign]
         with self._patch.context() as patch:
             patch.setattr(sys, "stdout", out)
@@ -92,7 +97,8 @@ class Place:
             try:
                 code = command.run(arguments)
             except CommandFailed as error:  # the command line prints it
-                code, _ = 2, err.write(f"bleepstore: {error}\n")
+                code = 2
+                _ = err.write(f"bleepstore: {error}\n")
         return Ran(code, out.getvalue(), err.getvalue())
 
     def do(self, work: Callable[[Services], Awaitable[T]]) -> T:
@@ -131,7 +137,8 @@ class Place:
         from bleepstore.upkeep.store_listing import all_rows
 
         async def read_all(services: Services) -> dict[str, tuple[ObjectRecord, bytes]]:
-            found, contents = await services.metadata.bucket(bucket), {}
+            found = await services.metadata.bucket(bucket)
+            contents = {}
             if found is not None:
                 async for entry in all_rows(services, found):
                     row = (await services.metadata.object(bucket, entry.key))[1]

@@ -164,7 +164,8 @@ def test_settings_that_the_keys_may_not_read_are_named(run, s3, bucket):
 
 @pytest.mark.full
 def test_keys_without_the_right_for_the_default_class_still_import(run, s3, bucket):
-    action, resource = "s3:GetBucketDefaultStorageClass", f"arn:aws:s3:::{bucket}"
+    action = "s3:GetBucketDefaultStorageClass"
+    resource = f"arn:aws:s3:::{bucket}"
     denial = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": resource}
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
     ran = run("--settings")

@@ -147,7 +147,9 @@ def test_object_removed_during_the_run_is_reported(place, there, url, monkeypatc
 def test_interrupted_download_is_resumed(place, there, url, monkeypatch, breaks):
     from bleepstore_transfer.s3_endpoint import Endpoint
 
-    call, broken, spans = Endpoint.call, [], []
+    call = Endpoint.call
+    broken = []
+    spans = []
     fresh = True
 
     async def breaking(self, operation, **arguments):
@@ -344,7 +346,8 @@ def test_export_and_import_give_an_equal_store(filled, make_place, url):
     other = make_place("other", backend="local")
     assert other.run("import", "s3://", "--endpoint", url).code == 0
     for bucket in ("photos", "music"):
-        ours, theirs = filled.rows(bucket), other.rows(bucket)
+        ours = filled.rows(bucket)
+        theirs = other.rows(bucket)
         assert {key: said(row) for key, row in theirs.items()} == {
             key: said(row) for key, row in ours.items()
         }
@@ -362,7 +365,8 @@ def test_export_omits_storage_class_and_checksums_that_the_server_refuses(
 ):
     from bleepstore_transfer.s3_endpoint import Endpoint
 
-    call, refusals = Endpoint.call, []
+    call = Endpoint.call
+    refusals = []
 
     async def knowing_less(self, operation, **arguments):
         if unknown := [name for name in arguments if name.startswith(refused) and name != "ChecksumMode"]:

@@ -111,7 +111,8 @@ def test_export_with_such_objects_is_imported(place, make_place, tmp_path):
 @pytest.mark.parametrize("format", ["xl-single", "fs"])
 def test_serve_refuses_a_volume_and_writes_nothing(launch, tmp_path, files, format):
     volume = make_volume(tmp_path / "minio", format)
-    before, server = files(volume), launch(str(volume))
+    before = files(volume)
+    server = launch(str(volume))
     assert server.process.wait(60) == 2
     assert (COMMAND if format != "fs" else f"bleepstore import NEW {volume}") in server.err
     assert files(volume) == before

@@ -23,7 +23,8 @@ def test_progress_bar_shows_share_speed_and_time_left():
     progress.counted = True
     assert str(progress) == "[....................]   0%  0 of 2"
     clock.now += 10
-    progress.objects, progress.moved = 1, 10 * MIB
+    progress.objects = 1
+    progress.moved = 10 * MIB
     assert str(progress) == "[#####...............]  25%  1 of 2, 10.0 MiB, 1.0 MiB/s, 29 s left"
     progress.spared = 30 * MIB
     progress.objects = 2
@@ -34,7 +35,9 @@ def test_progress_counts_objects_if_no_data_is_read():
     progress = Progress(Clock())
     for _ in range(1000):
         progress.expect(0)
-    progress.counted, progress.objects = True, 1500  # upstream has more than there are rows
+    # upstream has more than there are rows
+    progress.counted = True
+    progress.objects = 1500
     assert str(progress) == "[####################] 100%  1,500 of 1,000"
     progress.objects = 500
     assert progress.fraction == 0.5

@@ -60,7 +60,8 @@ def test_unknown_marker_below_a_copy_never_hides_its_original(written, kind):
 
 
 def test_copy_without_ledger_entry_is_recognized_by_its_metadata():
-    history, copy = NO_HISTORY._replace(versions={1: KnownVersion("ours", 4, "e", False)}), item("copy", 7)
+    history = NO_HISTORY._replace(versions={1: KnownVersion("ours", 4, "e", False)})
+    copy = item("copy", 7)
     assert kinds([copy], history, {copy: "ours"}) == [SENT]
     assert kinds([copy], history, {copy: "of another store"}) == [NEW]
 

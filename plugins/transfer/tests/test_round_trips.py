@@ -224,7 +224,8 @@ def endured(place, bucket: str) -> dict:
 def test_keys_with_equivalent_file_names_get_separate_files(make_place, tmp_path, monkeypatch):
     """The export assumes a case-insensitive file system, so no two names may differ only in case."""
     keys = ["A", "a", "B//", "b//", "Dir/x", "dir/x", "dir/y", "\u00e9", "E\u0301", "\u00c9", "K", "\u212a"]
-    first, second = make_place("first", backend="local"), make_place("second", backend="local")
+    first = make_place("first", backend="local")
+    second = make_place("second", backend="local")
     monkeypatch.setattr(Spelling, "probe", lambda self, name: setattr(self, "folds", True))
     out = tmp_path / "out"
     first.do(filled("photos", Made("a", b"a")))  # it was exported first, and keeps its file name
@@ -241,7 +242,8 @@ def test_keys_with_equivalent_file_names_get_separate_files(make_place, tmp_path
 
 
 def test_object_whose_file_name_changed_is_imported_in_its_new_state(make_place, tmp_path):
-    first, second = make_place("first", backend="local"), make_place("second", backend="local")
+    first = make_place("first", backend="local")
+    second = make_place("second", backend="local")
     out = tmp_path / "out"
     first.do(filled("photos", Made("a", b"old")))
     assert first.run("export", out).code == 0

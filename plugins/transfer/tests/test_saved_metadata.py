@@ -11,7 +11,8 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.testing.memory_upstream import Upstream
 
 PAGE = Path(__file__).parents[3] / "docs/operate/backup.md"
-DATABASE, COPY = "/srv/gateway/metadata.db", "/mnt/backup/metadata.db"
+DATABASE = "/srv/gateway/metadata.db"
+COPY = "/mnt/backup/metadata.db"
 
 
 @pytest.fixture(params=[False, True], ids=["generations", "ETags"])
@@ -21,7 +22,8 @@ def upstream(request: pytest.FixtureRequest) -> Upstream:
 
 def test_restored_metadata_has_what_upstream_does_not_have(cloud, upstream, tmp_path):
     (statement,) = re.findall(rf'^sqlite3 {DATABASE} "(.*{COPY}.*)"$', PAGE.read_text(), re.MULTILINE)
-    database, copy = cloud.folder / "metadata.db", tmp_path / "saved.db"
+    database = cloud.folder / "metadata.db"
+    copy = tmp_path / "saved.db"
     for key in ("kept", "changed", "removed"):
         upstream.put("photos", key, b"old")
     assert cloud.run("import").code == 0

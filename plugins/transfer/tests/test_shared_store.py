@@ -87,7 +87,8 @@ async def test_command_continues_with_the_next_server(tmp_path):
             "storage.local": LocalSettings(root_dir=tmp_path / "objects"),
         },
     )
-    first, second = create_app(settings), create_app(settings)
+    first = create_app(settings)
+    second = create_app(settings)
     await first.start()
     async with open_store(settings, discover(), shared=True) as services:
         await first.stop()

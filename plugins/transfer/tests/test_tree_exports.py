@@ -124,7 +124,8 @@ def test_import_of_an_export_gives_back_every_object(full, make_place, tmp_path)
     ran = other.run("import", out, "--verify")
     assert ran.code == 0
     for bucket in ("photos", "music"):
-        ours, theirs = full.rows(bucket), other.rows(bucket)
+        ours = full.rows(bucket)
+        theirs = other.rows(bucket)
         assert list(ours) == list(theirs)
         for key, row in ours.items():
             got = theirs[key]
@@ -220,7 +221,8 @@ def test_export_keeps_existing_files_without_overwrite(full, tmp_path):
 
 @pytest.mark.parametrize("what", ["bucket", "folder"])
 def test_export_does_not_follow_symbolic_links(full, tmp_path, what):
-    out, elsewhere = tmp_path / "out", tmp_path / "elsewhere"
+    out = tmp_path / "out"
+    elsewhere = tmp_path / "elsewhere"
     elsewhere.mkdir()
     (out / "photos").mkdir(parents=True)
     if what == "bucket":
@@ -236,7 +238,8 @@ def test_export_does_not_follow_symbolic_links(full, tmp_path, what):
 
 
 def test_link_in_place_of_a_file_is_replaced_and_not_written_through(full, tmp_path):
-    out, victim = tmp_path / "out", tmp_path / "victim"
+    out = tmp_path / "out"
+    victim = tmp_path / "victim"
     victim.write_text("mine")
     (out / "music").mkdir(parents=True)
     (out / "music/song").symlink_to(victim)

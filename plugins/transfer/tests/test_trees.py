@@ -79,7 +79,8 @@ def test_older_file_of_the_same_size_is_noticed_in_front_of_s3(cloud, upstream, 
     """This happens after ``mv`` or ``cp -p`` of an earlier version."""
     upstream.content_tokens = True
     cloud.run("import", tree)
-    song, count = tree / "music/song", "4 here already"
+    song = tree / "music/song"
+    count = "4 here already"
     older = tree.parent / "older"
     older.write_bytes(bytes(reversed(song.read_bytes())))
     os.utime(older, (1_000_000_000, 1_000_000_000))

@@ -34,7 +34,9 @@ class Server:
     """Runs the task with a clock of its own. The record is written only at the end of each run."""
 
     def __init__(self, services, folder, monkeypatch) -> None:
-        self.now, self.folder, self.completed = START, folder, list[int]()
+        self.now = START
+        self.folder = folder
+        self.completed = list[int]()
         self.services = replace(services, clock=lambda: self.now, directory=folder)
         self._monkeypatch = monkeypatch
         monkeypatch.setattr(background_scrub, "asyncio", SimpleNamespace(sleep=self._sleep, to_thread=_call))

@@ -8,7 +8,8 @@ NOW = 10**12
 
 
 def test_file_is_stable_if_it_is_old_or_has_the_token_of_the_last_round():
-    first, ahead = Round(), Seen("key", 1, "token", NOW + 3600_000)
+    first = Round()
+    ahead = Seen("key", 1, "token", NOW + 3600_000)
     assert first.is_stable("b/old", Seen("old", 1, "token", NOW - STABLE_AGE), NOW)
     assert not first.is_stable("b/key", ahead, NOW)
     assert Round(first).is_stable("b/key", ahead, NOW)
@@ -50,7 +51,8 @@ def test_pages_of_deep_keys_lengthen_the_pause_less_than_pages_of_files(monkeypa
 
 
 def test_row_waits_only_for_a_limited_time_for_a_key_that_is_never_adopted(monkeypatch):
-    new_keys, results = moved_files.NewKeys(), []
+    new_keys = moved_files.NewKeys()
+    results = []
     for now in (1, 2, 2 + moved_files.MAX_WAIT):
         monkeypatch.setattr(moved_files, "monotonic", lambda now=now: now)
         new_keys.note_unlisted("new/name", 1)
@@ -68,7 +70,8 @@ def test_all_rows_wait_if_there_are_too_many_new_keys(monkeypatch):
 
 
 def test_cheap_quick_rounds_save_a_limited_pause_for_expensive_ones():
-    rounds, limit = quick_rounds.QuickRounds(None, None, None), quick_rounds.MAX_CREDIT
+    rounds = quick_rounds.QuickRounds(None, None, None)
+    limit = quick_rounds.MAX_CREDIT
     for _ in range(2):
         assert {rounds._pause(0) for _ in range(1000)} == {quick_rounds.MIN_PAUSE}
         assert [rounds._pause(limit + 10) for _ in range(2)] == [10, limit + 10]

@@ -127,7 +127,9 @@ async def test_scrub_of_undamaged_store_is_clean_and_reads_once(scrub, storage, 
     "options", [{}, {"elsewhere": True}, {"read": False}], ids=["task", "command", "quick"]
 )
 async def test_blob_of_many_rows_is_opened_once(scrub, storage, store, bucket, put, monkeypatch, options):
-    blob, opened, open_blob = await put("k"), [], storage.open
+    blob = await put("k")
+    opened = []
+    open_blob = storage.open
     for n in range(5):
         await store.copy(bucket, f"copy{n}", await store.object(bucket, "k"))
     monkeypatch.setattr(storage, "open", lambda *values: opened.append(values[0].name) or open_blob(*values))
@@ -146,7 +148,8 @@ async def test_damaged_blob_is_reported_once_if_its_rows_span_batches(
 
 
 async def test_damaged_blob_is_reported_with_all_its_objects(scrub, storage, store, bucket, put):
-    blob, other = await put("k"), await store.make_bucket("other")
+    blob = await put("k")
+    other = await store.make_bucket("other")
     await put("whole")
     source = await store.object(bucket, "k")
     await store.copy(other, "copy", source)
@@ -161,7 +164,9 @@ async def test_damaged_blob_is_reported_with_all_its_objects(scrub, storage, sto
 
 
 async def test_missing_and_unreadable_blobs_are_distinguished(scrub, storage, put):
-    missing, unreadable, _ = await put("missing", 1), await put("unreadable", 2), await put("whole", 3)
+    missing = await put("missing", 1)
+    unreadable = await put("unreadable", 2)
+    _ = await put("whole", 3)
     del storage.memory.blobs[missing]
     storage.unreadable.add(unreadable)
     found = await scrub(quarantine=True, trash=True)
@@ -202,7 +207,8 @@ async def test_blobs_without_a_row_or_a_writer_are_strangers(scrub, storage, put
 
 async def test_damage_goes_to_quarantine_and_strangers_to_trash_when_asked(scrub, storage, put):
     """Nothing is deleted. A second scrub reports the blob as missing, and the stranger no longer."""
-    blob, stranger = await put("k"), "a" * 32
+    blob = await put("k")
+    stranger = "a" * 32
     storage.rotten.add(blob)
     storage.memory.blobs[stranger] = b"x"
     found = {finding.blob: finding.moved for finding in await scrub(quarantine=True, trash=True)}
@@ -213,7 +219,8 @@ async def test_damage_goes_to_quarantine_and_strangers_to_trash_when_asked(scrub
 
 @pytest.mark.parametrize("options", [{"trash": True}, {"quarantine": True}])
 async def test_quarantine_and_trash_are_separate_options(scrub, storage, put, options):
-    blob, stranger = await put("k"), "a" * 32
+    blob = await put("k")
+    stranger = "a" * 32
     storage.rotten.add(blob)
     storage.memory.blobs[stranger] = b"x"
     await scrub(**options)
@@ -233,7 +240,8 @@ async def test_restored_stranger_is_complete(scrub, storage, store, bucket):
 
 
 async def test_quick_look_reads_no_bytes(scrub, storage, put):
-    rotten, missing = await put("rotten"), await put("missing")
+    rotten = await put("rotten")
+    missing = await put("missing")
     storage.rotten.add(rotten)
     del storage.memory.blobs[missing]
     storage.memory.blobs["a" * 32] = b"x"
@@ -245,7 +253,8 @@ async def test_quick_look_reads_no_bytes(scrub, storage, put):
 
 
 async def test_blob_deleted_during_the_scrub_is_not_missing(scrub, services, storage, store, bucket, put):
-    first, second = await put("first"), await put("second")
+    first = await put("first")
+    second = await put("second")
 
     async def drop() -> None:
         for key in ("first", "second"):
@@ -421,7 +430,8 @@ async def test_blob_whose_row_has_not_been_applied_yet_is_no_stranger(
 
 
 async def test_blobs_of_other_nodes_are_not_missing_here(services, storage, put, scrub, monkeypatch):
-    here, elsewhere = await put("here", 1), await put("elsewhere", 2)
+    here = await put("here", 1)
+    elsewhere = await put("elsewhere", 2)
     del storage.memory.blobs[elsewhere]
     monkeypatch.setattr(storage, "keeps", lambda name: name == here, raising=False)
     assert await scrub() == []

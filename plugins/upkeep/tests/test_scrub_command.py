@@ -28,7 +28,8 @@ def scrub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """``scrub(*OPTIONS, storage=..., terminal=...)``: exit code, standard output, standard error."""
 
     def scrub(*options: str, storage: Any = None, terminal: bool = False) -> tuple[int, str, str]:
-        out, err = io.StringIO(), io.StringIO()
+        out = io.StringIO()
+        err = io.StringIO()
         err.isatty = lambda: terminal  # type: ignore[method-assign]
 
         @asynccontextmanager
@@ -63,7 +64,8 @@ def scrub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
             try:
                 code = scrub_command.run(arguments)
             except CommandFailed as error:  # the command line prints it
-                code, _ = 2, err.write(f"bleepstore: {error}\n")
+                code = 2
+                _ = err.write(f"bleepstore: {error}\n")
         return code, out.getvalue(), err.getvalue()
 
     return scrub

@@ -82,7 +82,8 @@ def test_invalid_annotation_is_not_stored(s3, bucket, status, code, arguments):
 @pytest.mark.full
 def test_largest_annotation_passes_through_workers_and_is_purged_after_an_overwrite(start):
     server = start(workers=2, upkeep={"interval": 1})
-    s3, text = server.s3, b"large" + b"x" * (MIB - 5)
+    s3 = server.s3
+    text = b"large" + b"x" * (MIB - 5)
     etag = s3.put_object(Bucket="vault", Key="k", Body=b"object")["ETag"]
     put(s3, "vault", text=text, ObjectIfMatch=etag)
     assert get(s3, "vault")["text"] == text
@@ -110,7 +111,8 @@ def test_expiry_and_deletion_of_the_bucket_leave_no_annotation(start):
 
 @pytest.mark.full
 def test_annotations_are_restored_from_a_backup_and_scrub_finds_a_damaged_one(start, tmp_path):
-    server, texts = start(), {"plain": b"plain text", "kms": b"secret" * 10_000}
+    server = start()
+    texts = {"plain": b"plain text", "kms": b"secret" * 10_000}
     for mode, text in texts.items():
         server.s3.put_object(Bucket="vault", Key=mode, Body=b"object", **MODES[mode])
         put(server.s3, "vault", text=text, key=mode)
@@ -207,7 +209,8 @@ def test_renamed_object_keeps_its_annotations(s3, bucket, versioning):
 
 
 def test_annotation_of_a_locked_version_changes_only_with_bypass(server, s3):
-    bucket, until = "locked-annotations", datetime.now(UTC) + timedelta(days=1)
+    bucket = "locked-annotations"
+    until = datetime.now(UTC) + timedelta(days=1)
     s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
     lock = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": until}
     version = s3.put_object(Bucket=bucket, Key="k", Body=b"object", **lock)["VersionId"]

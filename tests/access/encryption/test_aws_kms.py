@@ -21,7 +21,8 @@ from tests.support.status_client import wait_for_problem, wait_until_resolved
 
 pytestmark = [pytest.mark.system, pytest.mark.anyio]
 
-ACCESS_KEY, SECRET_KEY = "access-key-of-kms", "secret-key-of-kms"
+ACCESS_KEY = "access-key-of-kms"
+SECRET_KEY = "secret-key-of-kms"
 ISOLATED = {
     "AWS_CONFIG_FILE": os.devnull,
     "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
@@ -79,7 +80,8 @@ async def provider(service):
 
 def create_key(kms, **options):
     """Returns id, alias and ARN."""
-    key, alias = kms.create_key(**options)["KeyMetadata"], f"alias/{secrets.token_hex(4)}"
+    key = kms.create_key(**options)["KeyMetadata"]
+    alias = f"alias/{secrets.token_hex(4)}"
     kms.create_alias(AliasName=alias, TargetKeyId=key["KeyId"])
     return key["KeyId"], alias, key["Arn"]
 
@@ -145,8 +147,10 @@ async def test_call_without_answer_ends_at_timeout(service):
 
 @pytest.mark.full
 def test_server_with_local_disk_uses_keys_and_recovers_from_outage(start, kms, service):
-    (key_id, alias, arn), (_, root_alias, root_arn) = create_key(kms), create_key(kms)
-    server, body = start(), content(100 * KIB)
+    (key_id, alias, arn) = create_key(kms)
+    (_, root_alias, root_arn) = create_key(kms)
+    server = start()
+    body = content(100 * KIB)
     server.environ = ISOLATED
     server.restart(encryption={"kms": "aws", "root_kms_key": root_alias, "aws": section_of(service)})
 

@@ -158,7 +158,8 @@ def test_key_is_in_no_error_log_file_or_admin_reply(start):
     server = start(
         server={"trusted_proxies": ["127.0.0.1"], "access_log": "all"}, bucket_logging={"interval": "1s"}
     )
-    s3, at = server.s3, {"Bucket": "vault", "Key": "k"}
+    s3 = server.s3
+    at = {"Bucket": "vault", "Key": "k"}
     s3.create_bucket(Bucket="logs")
     logging = {"LoggingEnabled": {"TargetBucket": "logs", "TargetPrefix": ""}}
     s3.put_bucket_logging(Bucket="vault", BucketLoggingStatus=logging)

@@ -53,7 +53,8 @@ def test_plain_object_is_found_on_the_disk_and_names_no_encryption(server, s3, b
 @pytest.mark.parametrize("mode", ENCRYPTED)
 def test_range_returns_exactly_its_bytes(server, s3, bucket, mode):
     """Wire trap 169"""
-    small, large = content(KIB), content(2 * MIB + 7)
+    small = content(KIB)
+    large = content(2 * MIB + 7)
     edges = (0, 1, BLOCK - 1, BLOCK, BLOCK + 1, MIB - 1, MIB, 2 * MIB, 2 * MIB + 6)
     for data, places in ((small, (0, 5, KIB - 1)), (large, edges)):
         s3.put_object(Bucket=bucket, Key="k", Body=data, **MODES[mode])
@@ -219,7 +220,8 @@ def test_read_with_the_header_of_a_write_is_refused(server, bucket):
 
 
 def test_put_with_wrong_digest_stores_no_encrypted_blob(server, s3, bucket):
-    before, wrong = blobs(server), base64.b64encode(bytes(16)).decode()
+    before = blobs(server)
+    wrong = base64.b64encode(bytes(16)).decode()
     for size in (KIB, MIB, 5 * MIB):
         with refused(400, "BadDigest"):
             s3.put_object(Bucket=bucket, Key="k", Body=content(size), ContentMD5=wrong, **MODES["s3"])

@@ -18,7 +18,8 @@ from tests.support.encryption import encrypting_server, key_file, refused
 from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
-HOUR, DAY = 3600, 86_400
+HOUR = 3600
+DAY = 86_400
 EAGER_PROBES = "from bleepstore_upkeep.keys import key_problems\nkey_problems.PROBE_INTERVAL = 0\n"
 
 
@@ -102,7 +103,8 @@ def test_missing_root_key_of_a_new_store_is_created(start, tmp_path):
 
 @pytest.mark.full
 def test_lost_root_key_is_a_loss_after_a_forced_rotation(server, file):
-    lost, replacement = file.read_text(), f"{new_key()}\n"
+    lost = file.read_text()
+    replacement = f"{new_key()}\n"
     file.write_text(replacement)
     assert "--force" in wait_for_problem(server, "root-key")["remedy"]
     server.run("key", "rotate", then=["--force"], status=1)
@@ -131,14 +133,16 @@ def test_store_that_encrypts_without_a_root_key_has_no_problem(start):
 @pytest.mark.full
 def test_missing_or_wrong_key_file_of_users_is_a_problem_until_either_remedy(start):
     server = start()
-    file, keys = server.directory / "data.key", {"aws_secret_access_key": FIRST.secret_key}
+    file = server.directory / "data.key"
+    keys = {"aws_secret_access_key": FIRST.secret_key}
     iam = boto3.session.Session(FIRST.access_key, **keys).client(
         "iam", server.region, endpoint_url=server.url
     )
     iam.create_user(UserName="anna")
     assert problems(server) == []
     key = iam.create_access_key(UserName="anna")["AccessKey"]
-    anna, content = server.client(Account(key["AccessKeyId"], key["SecretAccessKey"])), file.read_text()
+    anna = server.client(Account(key["AccessKeyId"], key["SecretAccessKey"]))
+    content = file.read_text()
     assert problems(server) == []
 
     file.unlink()
@@ -212,7 +216,8 @@ def test_sealed_vault_is_a_problem_until_it_is_unsealed(with_vault, vault, setti
 @pytest.mark.full
 @pytest.mark.system
 def test_deleted_key_is_a_problem_only_if_it_is_in_the_settings(with_vault, vault):
-    default, other = vault.create_key(), vault.create_key()
+    default = vault.create_key()
+    other = vault.create_key()
     server = with_vault(kms_key=default)
 
     def delete(key):
@@ -233,7 +238,8 @@ def test_deleted_key_is_a_problem_only_if_it_is_in_the_settings(with_vault, vaul
 @pytest.mark.full
 @pytest.mark.system
 def test_token_near_its_end_or_ended_is_a_problem_until_it_is_replaced(with_vault, vault, tmp_path):
-    server, file = with_vault(root_kms_key=vault.create_key()), tmp_path / "token"
+    server = with_vault(root_kms_key=vault.create_key())
+    file = tmp_path / "token"
 
     def use(token):
         (tmp_path / "next").write_text(token)

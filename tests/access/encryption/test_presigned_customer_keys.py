@@ -35,7 +35,8 @@ def presign(request, server, bucket):
     """Returns the URL of a PUT whose signature covers these values."""
 
     def presign(values):
-        keys, place = Credentials(FIRST.access_key, FIRST.secret_key), "headers"
+        keys = Credentials(FIRST.access_key, FIRST.secret_key)
+        place = "headers"
         signer = S3SigV4QueryAuth(keys, "s3", server.region)
         if request.param == "v2":
             signer = HmacV1QueryAuth(keys)

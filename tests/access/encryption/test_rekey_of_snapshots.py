@@ -108,7 +108,8 @@ def test_plain_snapshot_gets_the_default_encryption_of_its_source(tmp_path):
         await store.put("photos", OBJECTS)
         await store.put("photos-2", {"a": b"stays plain"})
         await store.copy("photos", "monday")
-        rule, bucket = EncryptionRule(algorithm="AES256").dump(), await store.bucket("photos")
+        rule = EncryptionRule(algorithm="AES256").dump()
+        bucket = await store.bucket("photos")
         await store.apply(PutBucketDocument, bucket=bucket.id, name="encryption", body=rule)
         assert (await outdated(store)).items() >= {"to_encrypt": 6, "plain": 1}.items()
         await Rekey(store.services, None).run(["photos"], "")
@@ -122,7 +123,8 @@ def test_key_that_only_a_snapshot_needs_is_used_and_outdated(tmp_path):
     async def work(store):
         await fill(store)
         await store.delete("photos", *OBJECTS)
-        old, tests = (await store.metadata.data_keys())[0], key_tests(store.services, store.metadata)
+        old = (await store.metadata.data_keys())[0]
+        tests = key_tests(store.services, store.metadata)
         assert await tests.is_used(old)
         assert (await outdated(store))["earlier_key"] == len(OBJECTS)
         await store.drop("photos@monday")

@@ -87,7 +87,8 @@ def copy(s3: Any, version: Version, plain_s3: Any = None) -> None:
 
 
 def copy_part(s3: Any, version: Version, plain_s3: Any = None) -> None:
-    at, other = {"Bucket": BUCKET, "Key": f"copy-{threading.get_ident()}"}, plain_s3 or s3
+    at = {"Bucket": BUCKET, "Key": f"copy-{threading.get_ident()}"}
+    other = plain_s3 or s3
     upload = {**at, "UploadId": other.create_multipart_upload(**at, **MODES[version.mode])["UploadId"]}
     source = {"CopySource": f"{BUCKET}/{version.key}", "CopySourceRange": f"bytes=5-{len(version.body) - 2}"}
     etag = s3.upload_part_copy(**upload, PartNumber=1, **source)["CopyPartResult"]["ETag"]
@@ -103,7 +104,8 @@ COPIES = (copy, copy_part)
 def test_request_with_the_record_from_before_a_rekey_gets_the_object(
     server: ServerProcess, shape: str
 ) -> None:
-    version, s3 = write(server.s3, f"stale-{shape}", "s3", shape), client(server)
+    version = write(server.s3, f"stale-{shape}", "s3", shape)
+    s3 = client(server)
     s3.meta.events.register("before-send.s3", lambda request, **_: request.headers.update({"x-rekey": "1"}))
     state = f"SELECT attributes FROM current WHERE key = CAST('{version.key}' AS BLOB)"
     for request in (*READS, *COPIES):

@@ -113,7 +113,8 @@ def test_new_root_key_wraps_existing_data_keys_and_retires_them(start, root):
 
 
 def test_variable_of_minio_is_a_root_key(start, tmp_path):
-    server, key = start(), key_file(tmp_path / "root.key").read_text().strip()
+    server = start()
+    key = key_file(tmp_path / "root.key").read_text().strip()
     server.environ = {"MINIO_KMS_SECRET_KEY": f"my-minio-key:{key}"}
     server.restart()
     assert mode_of(server.s3.put_object(Bucket="vault", Key="k", Body=b"data")) == "s3"
@@ -143,11 +144,13 @@ def test_unusable_key_file_fails_only_encrypted_objects_until_it_is_restored(
     start, root, tmp_path, fault, reason
 ):
     """Wire trap 172"""
-    server, file = start(), tmp_path / "root.key"
+    server = start()
+    file = tmp_path / "root.key"
     server.s3.put_object(Bucket="vault", Key="plain", Body=b"plain")
     server.restart(encryption=root)
     server.s3.put_object(Bucket="vault", Key="encrypted", Body=b"secret")
-    key, keys = file.read_text(), server.rows("SELECT * FROM keys")
+    key = file.read_text()
+    keys = server.rows("SELECT * FROM keys")
     file.unlink()
     if fault != "missing":
         key_file(file).write_text({"wrong": file.read_text(), "truncated": key[:20], "readable": key}[fault])
@@ -231,7 +234,8 @@ def test_changed_and_replayed_ciphertext_with_valid_checksums_is_never_sent(star
 
     def forge(key, source, flip=None):
         size = keys[source] + keys[source] // (64 * KIB) * 16
-        data, sums = bytearray(path(source).read_bytes()[: -trailer_size(size)]), BlockSums()
+        data = bytearray(path(source).read_bytes()[: -trailer_size(size)])
+        sums = BlockSums()
         if flip is not None:
             data[flip] ^= 1
         sums.update(data)
@@ -260,7 +264,8 @@ def test_changed_and_replayed_ciphertext_with_valid_checksums_is_never_sent(star
 
 @pytest.mark.full
 def test_scrub_backup_and_restore_need_no_key(start, root, tmp_path):
-    server, backup = start(encryption=root), tmp_path / "backup"
+    server = start(encryption=root)
+    backup = tmp_path / "backup"
     for key, data in OBJECTS.items():
         server.s3.put_object(Bucket="vault", Key=key, Body=data)
     upload_in_parts(server, "vault", "parts", [OBJECTS["large"], OBJECTS["inline"]], "customer")
@@ -281,7 +286,8 @@ def test_scrub_backup_and_restore_need_no_key(start, root, tmp_path):
 
 
 def test_export_decrypts_and_import_encrypts(start, root, tmp_path):
-    server, folder = start(encryption=root), tmp_path / "files"
+    server = start(encryption=root)
+    folder = tmp_path / "files"
     for mode in ("s3", "kms", "customer"):
         server.s3.put_object(Bucket="vault", Key=mode, Body=content(MIB, mode), **MODES[mode])
     output = server.run("export", then=[folder, "--verify"], status=1)

@@ -34,7 +34,8 @@ def versions(server):
 
 def test_rotate_serves_new_objects_and_rekey_rewrites_old_ones(start, tmp_path):
     server = start()
-    s3, stored = server.s3, {}
+    s3 = server.s3
+    stored = {}
     s3.put_bucket_versioning(Bucket="vault", VersioningConfiguration={"Status": "Enabled"})
     for mode in ("plain", "s3", "kms", "customer"):
         for size in (0, KIB, MIB):
@@ -72,7 +73,8 @@ def test_rotate_serves_new_objects_and_rekey_rewrites_old_ones(start, tmp_path):
 
 def test_old_root_key_is_not_needed_after_add_and_rotate(start, tmp_path):
     file = key_file(tmp_path / "root.key")
-    server, old = start(encryption={"root_key_file": str(file)}), file.read_text()
+    server = start(encryption={"root_key_file": str(file)})
+    old = file.read_text()
     for mode in ("s3", "kms"):
         server.s3.put_object(Bucket="vault", Key=mode, Body=b"data", **MODES[mode])
     assert "contains 2 keys" in run("key", "add", file)
@@ -90,7 +92,8 @@ def test_old_root_key_is_not_needed_after_add_and_rotate(start, tmp_path):
 
 def test_rotate_after_the_loss_of_the_root_key_needs_force_and_destroys_nothing(start, tmp_path):
     file = key_file(tmp_path / "root.key")
-    server, lost = start(encryption={"root_key_file": str(file)}), file.read_text()
+    server = start(encryption={"root_key_file": str(file)})
+    lost = file.read_text()
     server.s3.put_object(Bucket="vault", Key="old", Body=b"old")
     file.unlink()
     key_file(file)
@@ -108,7 +111,9 @@ def test_rotate_after_the_loss_of_the_root_key_needs_force_and_destroys_nothing(
 
 @pytest.mark.full
 def test_rotate_and_rekey_repeat_a_command_that_a_busy_server_refused(start, monkeypatch):
-    server, refused_once, apply = start(), set(), SqliteEngine.apply
+    server = start()
+    refused_once = set()
+    apply = SqliteEngine.apply
     server.s3.put_object(Bucket="vault", Key="k", Body=content(MIB), **MODES["s3"])
     old = data_keys(server)
 

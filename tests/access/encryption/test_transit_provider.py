@@ -81,7 +81,8 @@ async def test_key_has_one_arn_for_all_its_names(vault):
 
 
 async def test_missing_key_is_not_created_with_root_token(vault):
-    provider, existing = provider_of(vault), vault.create_key()
+    provider = provider_of(vault)
+    existing = vault.create_key()
     for call in (provider.describe("missing"), provider.wrap(f"{ARN}missing", KEY, CONTEXT)):
         with pytest.raises(UnknownKey):
             await call
@@ -96,7 +97,8 @@ async def test_key_outside_of_policy_is_unknown(vault):
 
 
 async def test_missing_permission_is_reported_with_path(vault):
-    token, name = vault.create_token('path "transit/keys/*" { capabilities = ["read"] }'), vault.create_key()
+    token = vault.create_token('path "transit/keys/*" { capabilities = ["read"] }')
+    name = vault.create_key()
     with pytest.raises(KeyUnavailable, match=f"returned 403 for transit/encrypt/{name}: .*permission denied"):
         await provider_of(vault, token).wrap(ARN + name, KEY, CONTEXT)
 

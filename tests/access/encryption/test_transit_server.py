@@ -9,7 +9,8 @@ from tests.support.encryption import ARN, KIB, MIB, content, key_file, refused
 
 pytestmark = pytest.mark.system
 
-SMALL, LARGE = content(KIB), content(200 * KIB)
+SMALL = content(KIB)
+LARGE = content(200 * KIB)
 FAULT = "encrypted objects cannot be read or written"
 
 
@@ -37,12 +38,15 @@ def wrappers(server):
 
 
 def test_objects_are_written_copied_and_read_with_all_names_of_key(start, vault, transit):
-    server, key, other = start(encryption=transit), vault.create_key(), vault.create_key()
+    server = start(encryption=transit)
+    key = vault.create_key()
+    other = vault.create_key()
     objects = {"id": SMALL, "alias": LARGE, "arn": b""}
     for (name, body), key_id in zip(objects.items(), (key, f"alias/{key}", ARN + key), strict=True):
         assert put(server, name, body, **kms(key_id))["SSEKMSKeyId"] == ARN + key
 
-    parts, at = [content(5 * MIB), SMALL], {"Bucket": "vault", "Key": "parts"}
+    parts = [content(5 * MIB), SMALL]
+    at = {"Bucket": "vault", "Key": "parts"}
     at["UploadId"] = server.s3.create_multipart_upload(**at, **kms(f"alias/{key}"))["UploadId"]
     uploaded = [
         {"PartNumber": n, "ETag": server.s3.upload_part(**at, PartNumber=n, Body=part)["ETag"]}
@@ -86,7 +90,8 @@ def test_kms_key_is_default_and_kms_keys_limits_others(start, vault, transit):
 def test_root_key_file_is_replaced_by_root_kms_key(start, vault, transit, tmp_path):
     """Vault has one of the KMS keys that clients named while the provider was ``local``."""
     file = {"root_key_file": str(key_file(tmp_path / "key"))}
-    root, known = vault.create_key(), vault.create_key()
+    root = vault.create_key()
+    known = vault.create_key()
     server = start(encryption=file | {"kms_keys": [known, "other"]})
     for name, arguments in {"s3": {}, "known": kms(known), "managed": kms(), "unknown": kms("other")}.items():
         put(server, name, LARGE, **arguments)
@@ -106,7 +111,8 @@ def test_root_key_file_is_replaced_by_root_kms_key(start, vault, transit, tmp_pa
 
 @pytest.mark.full
 def test_old_version_of_key_is_not_needed_after_key_rotate(start, vault, transit):
-    root, key = vault.create_key(), vault.create_key()
+    root = vault.create_key()
+    key = vault.create_key()
     server = start(encryption=transit | {"root_kms_key": root})
     put(server, "s3")
     put(server, "kms", **kms(key))

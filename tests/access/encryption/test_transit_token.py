@@ -41,7 +41,8 @@ def test_idle_server_renews_the_token_of_the_manual(start, vault, tmp_path):
 @pytest.mark.anyio
 async def test_token_is_renewed_again_and_each_fault_is_logged_once(vault, tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(transit_token, "RENEWAL_INTERVALS", (0.01, 0.01))
-    file, states = tmp_path / "token", asyncio.Queue()
+    file = tmp_path / "token"
+    states = asyncio.Queue()
     settings = TransitSettings(url=vault.url, token_file=file, timeout=Duration(60_000))
     services = SimpleNamespace(report=lambda _, state: states.put_nowait(state), shared={})
 

@@ -75,7 +75,8 @@ class Scene:
 
     def job(self, operation, *, version=False, control=None):
         at, id = self.object()
-        row, fields = (at["Bucket"], at["Key"], id)[: 2 + version], ("Bucket", "Key", "VersionId")
+        row = (at["Bucket"], at["Key"], id)[: 2 + version]
+        fields = ("Bucket", "Key", "VersionId")
         manifest = self.server.jobs.manifest([row], fields[: 2 + version])
         (code,) = self.server.jobs.outcomes(operation, manifest, control=control or self.control).values()
         assert code in ("", "AccessDenied")
@@ -112,7 +113,8 @@ def complete(scene):
 
 
 def get_part(scene, *, is_completed):
-    upload, s3 = scene.upload(**TAGGED), scene.server.s3
+    upload = scene.upload(**TAGGED)
+    s3 = scene.server.s3
     parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"1")["ETag"]}]
     if is_completed:
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
@@ -126,7 +128,8 @@ def rename(scene):
 
 def move(scene):
     at = scene.at
-    source, keys = f"{at['Bucket']}/{at['Key']}", scene.user
+    source = f"{at['Bucket']}/{at['Key']}"
+    keys = scene.user
     environ = {"BLEEPSTORE_AUTH_ACCESS_KEY": keys.access_key, "BLEEPSTORE_AUTH_SECRET_KEY": keys.secret_key}
     try:
         run("mv", f"s3://{source}", f"s3://{source}-new", "--endpoint", scene.server.url, environ=environ)
@@ -159,7 +162,8 @@ def undo(scene, path, key, **goal):
 
 
 def undo_deletion(scene):
-    at, moment = scene.at, now()
+    at = scene.at
+    moment = now()
     scene.server.s3.delete_object(**at)
     undo(scene, f"/buckets/{scene.bucket}/undo", at["Key"], to=moment)
 

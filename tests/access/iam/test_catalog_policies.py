@@ -15,7 +15,8 @@ from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
 DENIED = "403 AccessDenied"
-FOLDER, ESCAPED = "t*?$/", "t${*}${?}${$}/"
+FOLDER = "t*?$/"
+ESCAPED = "t${*}${?}${$}/"
 NEIGHBOURS = ("tab$/", "t*b$/", "ta?$/", "t*?/", ESCAPED)
 KMS = {
     "Effect": "Allow",
@@ -58,7 +59,8 @@ def vend(connect, new_session):
 
 def store(place, statements, connect, url, name, bucket):
     """Create the user ``name`` with rights from a policy in this place, and return its key pair."""
-    iam, document = connect("iam", endpoint_url=url), policy(*statements)
+    iam = connect("iam", endpoint_url=url)
+    document = policy(*statements)
     arn = iam.create_user(UserName=name)["User"]["Arn"]
     everything = policy(allow("s3:*"))
     if place in ("user", "key"):
@@ -128,7 +130,8 @@ def test_other_variable_is_refused_by_name(vend, s3, bucket):
 @pytest.mark.full
 @pytest.mark.parametrize("place", ["user", "group", "managed", "version", "bucket"])
 def test_only_a_stored_special_character_raises_the_feature_level(tmp_path, connect, place):
-    server, database = ServerProcess(tmp_path), tmp_path / "data" / "metadata.db"
+    server = ServerProcess(tmp_path)
+    database = tmp_path / "data" / "metadata.db"
     try:
         url = server.start().url
         s3 = connect("s3", endpoint_url=url)
@@ -231,7 +234,8 @@ def test_statement_about_kms_changes_nothing(vend, bucket):
 @pytest.mark.parametrize(("operator", "is_met"), [("StringLike", False), ("StringLikeIfExists", True)])
 def test_request_to_s3_has_no_keys_of_kms(vend, bucket, key, operator, is_met):
     mixed = allow(["s3:GetObject", "kms:Decrypt"]) | {"Condition": {operator: {key: "*"}}}
-    allowing, denying = vend(mixed), vend(allow("s3:*"), mixed | {"Effect": "Deny"})
+    allowing = vend(mixed)
+    denying = vend(allow("s3:*"), mixed | {"Effect": "Deny"})
     assert outcome(allowing.get_object, Bucket=bucket, Key="a") == ("" if is_met else DENIED)
     assert outcome(denying.get_object, Bucket=bucket, Key="a") == (DENIED if is_met else "")
 
@@ -253,7 +257,8 @@ def test_deny_of_all_other_resources_in_another_partition_denies_everything(vend
 
 
 def test_put_object_covers_all_steps_of_a_multipart_upload(vend, s3, bucket):
-    writer, key = vend(allow("s3:PutObject", f"{bucket}/t/*")), {"Bucket": bucket, "Key": "t/data"}
+    writer = vend(allow("s3:PutObject", f"{bucket}/t/*"))
+    key = {"Bucket": bucket, "Key": "t/data"}
     upload = key | {"UploadId": writer.create_multipart_upload(**key)["UploadId"]}
     part = {"PartNumber": 1, "ETag": writer.upload_part(**upload, PartNumber=1, Body=b"rows")["ETag"]}
     writer.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})

@@ -26,7 +26,8 @@ def printed(server, monkeypatch, capsys):
 
 
 def test_commands_work_only_below_the_prefix_of_an_address(connect, printed):
-    s3, bucket = connect("s3"), f"addresses-{uuid.uuid4().hex[:8]}"
+    s3 = connect("s3")
+    bucket = f"addresses-{uuid.uuid4().hex[:8]}"
     s3.create_bucket(Bucket=bucket)
     assert printed("admin", "keep-deleted", f"s3://{bucket}/", "48h")["days"] == 2
     moment = next_moment().isoformat()

@@ -289,7 +289,8 @@ def test_denied_key_of_a_batch_delete_is_named(causes, connect, new_user, bucket
 def test_dialect_of_minio_has_causes(tmp_path):
     server = ServerProcess(tmp_path, settings={"server": {"dialect": "minio"}})
     try:
-        causes, bucket = Causes(server.start()), server.bucket("a")
+        causes = Causes(server.start())
+        bucket = server.bucket("a")
         server.iam.create_user(UserName="app")
         rights = policy(allow("s3:PutObject", f"{bucket}/in/*"))
         server.iam.put_user_policy(UserName="app", PolicyName="rights", PolicyDocument=rights)

@@ -258,7 +258,8 @@ def new_scene(server, name, place):
     bucket, other = (server.bucket(ObjectLockEnabledForBucket=True) for _ in range(2))
     default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "one"}}
     server.s3.put_bucket_encryption(Bucket=other, ServerSideEncryptionConfiguration={"Rules": [default]})
-    everything, buckets = allow(["s3:*", "bleepstore:*Snapshot"]), (bucket, other, fork(server, other))
+    everything = allow(["s3:*", "bleepstore:*Snapshot"])
+    buckets = (bucket, other, fork(server, other))
     user, keys = add_user(server, everything)
     denies = {}
     if name is not None:

@@ -79,7 +79,8 @@ def test_explanation_names_user_and_session(run, explain, new_user, new_session,
 
 
 def test_unusable_keys_are_explained(run, explain, iam, new_user, new_session, bucket):
-    user, question = new_user(allow("s3:*")), ("GetObject", f"s3://{bucket}/a")
+    user = new_user(allow("s3:*"))
+    question = ("GetObject", f"s3://{bucket}/a")
     session = new_session(user)
     assert "needs its token" in run("explain", session.access_key, *question, command="admin")[2]
     assert "neither a user nor an access key" in run("explain", "no:body", *question, command="admin")[2]

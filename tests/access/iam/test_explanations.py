@@ -120,7 +120,8 @@ def test_bypass_of_a_lock_is_explained(explain, new_user, bucket):
 
 
 def test_managed_policy_and_boundary_are_named(explain, iam, new_user, bucket, name):
-    pair, document = new_user(), policy(allow("s3:*"))
+    pair = new_user()
+    document = policy(allow("s3:*"))
     arn = iam.create_policy(PolicyName=name, PolicyDocument=document)["Policy"]["Arn"]
     iam.attach_user_policy(UserName=pair.user, PolicyArn=arn)
     rule = f"statement 1 of policy {name} allows s3:PutObject"

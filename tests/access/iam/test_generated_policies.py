@@ -29,7 +29,8 @@ from tests.support.server import ServerProcess
 
 NUMBER = "123456789012"
 KMS_KEY = f"arn:aws:kms:us-east-1:{NUMBER}:key/1234abcd-12ab-34cd-56ef-1234567890ab"
-BUCKET, KEYS = "arn:aws:s3:::BUCKET", "arn:aws:s3:::BUCKET/*"
+BUCKET = "arn:aws:s3:::BUCKET"
+KEYS = "arn:aws:s3:::BUCKET/*"
 ENCRYPTION = "s3:x-amz-server-side-encryption"
 BY_OWNER = {"StringEquals": {"s3:x-amz-acl": "bucket-owner-full-control"}}
 FROM_SOURCE = {"ArnLike": {"aws:SourceArn": BUCKET}, "StringEquals": {"aws:SourceAccount": NUMBER}}
@@ -245,7 +246,8 @@ def test_uploads_need_the_encryption_that_the_policy_wants(https, connect, name,
 
 @pytest.mark.parametrize("name", DELIVERIES)
 def test_delivery_to_a_service_opens_the_bucket_to_no_account(http, connect, name):
-    s3, other = connect(http), connect(http, SECOND)
+    s3 = connect(http)
+    other = connect(http, SECOND)
     bucket = put_policy(s3, *POLICIES[name])
     for acl in ({}, {"ACL": "bucket-owner-full-control"}):
         with refused("AccessDenied", 403):

@@ -120,7 +120,9 @@ def salvage_after(damage, old, new):
 
 @pytest.mark.full
 def test_key_that_salvage_disables_loses_its_sessions(old, keys, new_server):
-    iam, chosen, new = connect(old.url, "iam", FIRST), keys["chosen"], new_server("new")
+    iam = connect(old.url, "iam", FIRST)
+    chosen = keys["chosen"]
+    new = new_server("new")
     iam.create_group(GroupName="team")
     iam.add_user_to_group(GroupName="team", UserName=chosen.user)
     output = salvage_after("UPDATE iam SET body = x'7b' WHERE name = 'group/team'", old, new)
@@ -133,7 +135,8 @@ def test_key_that_salvage_disables_loses_its_sessions(old, keys, new_server):
 
 @pytest.mark.full
 def test_salvage_does_not_take_a_key_with_a_damaged_policy(old, keys, new_server):
-    new, body = new_server("new"), """replace(body, '"policy":"{', '"policy":"[')"""
+    new = new_server("new")
+    body = """replace(body, '"policy":"{', '"policy":"[')"""
     salvage_after(f"UPDATE iam SET body = CAST({body} AS BLOB) WHERE name GLOB 'user/*'", old, new)
     assert reads(new.url, keys["limited"]) == UNKNOWN_KEY
 
@@ -190,7 +193,8 @@ def test_other_store_with_the_same_keys_refuses_the_sessions(old, keys, new_serv
 
 
 def test_chosen_key_keeps_the_line_of_the_key_file_that_sealed_it(old, keys):
-    first_line, new_line = key_file(old).read_text(), "n" * 32 + "\n"
+    first_line = key_file(old).read_text()
+    new_line = "n" * 32 + "\n"
     key_file(old).write_text(new_line + first_line)
     later = add_access_key(old.url, FIRST, UserName=keys["chosen"].user, **NEWER_FIELDS)
     assert (reads_of_all(old.url, keys), reads(old.url, later), problems(old)) == (WORKING, NARROWED, [])
@@ -200,7 +204,8 @@ def test_chosen_key_keeps_the_line_of_the_key_file_that_sealed_it(old, keys):
 
 def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
     key_file(old).unlink()
-    iam, chosen = connect(old.restart().url, "iam", FIRST), keys["chosen"]
+    iam = connect(old.restart().url, "iam", FIRST)
+    chosen = keys["chosen"]
     pair = {"UserName": chosen.user, "AccessKeyId": chosen.access_key}
     assert reads(old.url, keys["session of chosen"]) == UNKNOWN_KEY
     wait_for(lambda: old.log_lines("or its key file is missing"))

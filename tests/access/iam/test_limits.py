@@ -50,7 +50,8 @@ def limited(request, new_user, new_session, new_key):
 
 
 def admin_status(server, keys, path, method="GET", content=None):
-    url, body = f"{server.url}/_bleepstore/v1{path}", json.dumps(content) if content else ""
+    url = f"{server.url}/_bleepstore/v1{path}"
+    body = json.dumps(content) if content else ""
     request = AWSRequest(method, url, data=body)
     S3SigV4Auth(Credentials(keys.access_key, keys.secret_key, keys.token), "s3", "us-east-1").add_auth(
         request
@@ -66,7 +67,8 @@ def bucket_policy(s3, bucket, statement, principal):
 
 def test_limit_applies_to_s3_iam_and_the_admin_api(server, connect, limited, bucket, name):
     keys = limited(allow("s3:GetObject", f"{bucket}/a"), allow(["iam:ListGroups", "bleepstore:GetServer"]))
-    s3, iam = connect("s3", keys), connect("iam", keys)
+    s3 = connect("s3", keys)
+    iam = connect("iam", keys)
     assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"a"
     with pytest.raises(ClientError, match=r"policy.* does not allow s3:GetObject"):
         s3.get_object(Bucket=bucket, Key="private/b")
@@ -181,7 +183,8 @@ def test_deny_of_sts_refuses_a_session(connect, new_user, new_key):
 
 def test_session_can_remove_but_not_put_rules_that_start_work(server, connect, s3, new_session, bucket):
     session = new_session(FIRST)
-    client, at = connect("s3", session), {"Bucket": bucket}
+    client = connect("s3", session)
+    at = {"Bucket": bucket}
     queue = {"QueueArn": "arn:aws:sqs:us-east-1:000000000000:any", "Events": ["s3:ObjectCreated:*"]}
     for put, configuration in (
         (client.put_bucket_lifecycle_configuration, {"LifecycleConfiguration": RULES}),

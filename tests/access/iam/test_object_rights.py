@@ -59,7 +59,8 @@ def test_multipart_upload_with_tags_needs_the_right_to_set_them(connect, new_use
 def test_number_of_the_account_is_accepted_as_expected_bucket_owner(connect, new_user, bucket):
     """Wire trap 122: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html"""
     pair = new_user(allow("s3:*"))
-    user, owner = connect("s3", pair), connect("sts", pair).get_caller_identity()["Account"]
+    user = connect("s3", pair)
+    owner = connect("sts", pair).get_caller_identity()["Account"]
     assert user.get_object(Bucket=bucket, Key="a", ExpectedBucketOwner=owner)["Body"].read() == b"a"
     source = {"CopySource": f"{bucket}/a", "ExpectedSourceBucketOwner": owner}
     user.copy_object(Bucket=bucket, Key="copy", ExpectedBucketOwner=owner, **source)

@@ -57,7 +57,8 @@ def make_older(server):
 
 def test_older_policies_apply_to_the_users_that_exist_at_the_upgrade(server):
     first = {"AccessKeyId": FIRST.access_key, "SecretAccessKey": FIRST.secret_key}
-    iam, s3 = connect(server, "iam", first), connect(server, "s3", first)
+    iam = connect(server, "iam", first)
+    s3 = connect(server, "s3", first)
     arn, bob = create(iam, "bob")
     spared_arn, spared = create(iam, "spared", allow("s3:*"))
     _, other = create(iam, "other", allow("s3:*"))

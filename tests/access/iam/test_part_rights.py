@@ -10,7 +10,9 @@ from tests.support.iam_policies import allow, policy
 from tests.support.wire.signed_wire import Unsigned, Wire
 
 BODY = content(200_000)
-READ, VERSION, INCOMPLETE = "s3:GetObject", "s3:GetObjectVersion", "s3:GetIncompleteUpload"
+READ = "s3:GetObject"
+VERSION = "s3:GetObjectVersion"
+INCOMPLETE = "s3:GetIncompleteUpload"
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +27,8 @@ def server(tmp_path_factory):
 
 def begin(s3, bucket, mode="plain", algorithm=None, **more):
     """The arguments that name the only part of a new upload."""
-    at, checksum = {"Bucket": bucket, "Key": "k"}, {"ChecksumAlgorithm": algorithm} if algorithm else {}
+    at = {"Bucket": bucket, "Key": "k"}
+    checksum = {"ChecksumAlgorithm": algorithm} if algorithm else {}
     upload = s3.create_multipart_upload(**at, **MODES[mode], **checksum, **more)["UploadId"]
     part = at | {"UploadId": upload, "PartNumber": 1}
     s3.upload_part(**part, Body=BODY, **to_read(mode), **checksum)
@@ -58,7 +61,8 @@ def target(part):
 @pytest.mark.parametrize("versions", [False, True])
 def test_user_needs_the_right_to_read_and_that_for_unfinished_uploads(server, versions):
     bucket = server.bucket(versions=versions)
-    unfinished, completed = begin(server.s3, bucket), complete(server.s3, begin(server.s3, bucket))
+    unfinished = begin(server.s3, bucket)
+    completed = complete(server.s3, begin(server.s3, bucket))
     parts = (unfinished, completed, unfinished | {"UploadId": "missing"})
     needed, other = (VERSION, READ) if versions else (READ, VERSION)
     for actions, expected in (
@@ -105,21 +109,26 @@ def test_public_bucket_does_not_show_unfinished_uploads(server, grant):
         public = allow(READ, f"{bucket}/*") | {"Principal": "*"}
         server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(public))
     part = begin(server.s3, bucket, **{"ACL": "public-read"} if grant == "acl" else {})
-    anonymous, other = Unsigned(server), server.client(SECOND)
+    anonymous = Unsigned(server)
+    other = server.client(SECOND)
     assert (anonymous.ask("GET", target(part)).status, status(other, part)) == (403, 403)
     complete(server.s3, part)
     assert (anonymous.ask("GET", target(part)).body, status(other, part)) == (BODY, 200)
 
 
 def test_bucket_owner_reads_the_upload_of_another_account_only_with_a_grant(server):
-    owner, writer, bucket = server.client(SECOND), server.client(THIRD), "of-second"
+    owner = server.client(SECOND)
+    writer = server.client(THIRD)
+    bucket = "of-second"
     owner.create_bucket(Bucket=bucket, ACL="public-read-write")
-    private, granted = begin(writer, bucket), begin(writer, bucket, ACL="bucket-owner-read")
+    private = begin(writer, bucket)
+    granted = begin(writer, bucket, ACL="bucket-owner-read")
     assert [status(s3, part) for s3 in (writer, owner) for part in (private, granted)] == [200, 200, 403, 200]
 
 
 def test_bucket_policy_gives_another_account_its_own_unfinished_upload(server):
-    bucket, other = server.bucket(), server.client(SECOND)
+    bucket = server.bucket()
+    other = server.client(SECOND)
     statement = allow(["s3:PutObject", INCOMPLETE], f"{bucket}/*") | {"Principal": "*"}
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     part = begin(other, bucket)
@@ -127,11 +136,13 @@ def test_bucket_policy_gives_another_account_its_own_unfinished_upload(server):
 
 
 def test_bucket_policy_gives_another_account_unfinished_uploads_by_tag_if_it_pays(server):
-    bucket, other = server.bucket(), server.client(SECOND)
+    bucket = server.bucket()
+    other = server.client(SECOND)
     condition = {"StringEquals": {"s3:ExistingObjectTag/shared": "yes"}}
     statement = allow([READ, INCOMPLETE], f"{bucket}/*") | {"Principal": "*", "Condition": condition}
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
-    shared, private = begin(server.s3, bucket, Tagging="shared=yes"), begin(server.s3, bucket)
+    shared = begin(server.s3, bucket, Tagging="shared=yes")
+    private = begin(server.s3, bucket)
     assert (status(other, shared), status(other, private)) == (200, 403)
     assert status(other, shared, ExpectedBucketOwner="999999999999") == 403
     server.s3.put_bucket_request_payment(Bucket=bucket, RequestPaymentConfiguration={"Payer": "Requester"})

@@ -85,7 +85,8 @@ def test_not_principal_excepts_no_user_with_a_boundary(iam, s3, connect, new_use
 
 
 def test_new_version_of_a_boundary_is_in_effect_at_once(iam, connect, new_user, bucket, boundary):
-    pair, arn = new_user(allow("s3:*")), boundary(allow("s3:*"))
+    pair = new_user(allow("s3:*"))
+    arn = boundary(allow("s3:*"))
     iam.put_user_permissions_boundary(UserName=pair.user, PermissionsBoundary=arn)
     connect("s3", pair).get_object(Bucket=bucket, Key="a")
     iam.create_policy_version(PolicyArn=arn, PolicyDocument=policy(allow("s3:ListBucket")), SetAsDefault=True)
@@ -119,7 +120,8 @@ def test_delegate_can_only_create_users_with_the_boundary(iam, connect, new_user
         "Condition": {"StringEquals": {"iam:PermissionsBoundary": arn}},
     }
     attach = {**allow("iam:AttachUserPolicy"), "Condition": {"ArnEquals": {"iam:PolicyARN": FULL}}}
-    delegate, other = connect("iam", new_user(within)), new_user()
+    delegate = connect("iam", new_user(within))
+    other = new_user()
     with refused("AccessDenied", 403):
         delegate.create_user(UserName=name)
     with refused("AccessDenied", 403):

@@ -64,7 +64,8 @@ def test_deny_in_other_words_is_not_overridden_by_the_right_to_read_tags(server)
 
 
 def test_simulation_shows_a_deny_without_words_as_explicit(server):
-    bucket, (name, _) = server.bucket("silent"), add_user(server, allow("s3:*"))
+    bucket = server.bucket("silent")
+    (name, _) = add_user(server, allow("s3:*"))
     (result,) = server.iam.simulate_principal_policy(
         PolicySourceArn=server.iam.get_user(UserName=name)["User"]["Arn"],
         ActionNames=["s3:GetObjectAcl"],
@@ -75,7 +76,8 @@ def test_simulation_shows_a_deny_without_words_as_explicit(server):
 
 
 def test_plugin_refuses_a_configuration_and_a_replica(server):
-    source, destination = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    destination = versioned_bucket(server.s3)
     with refused(403, "AccessDenied", "the vault stays here"):
         put_rules(server.s3, source, rule(destination, Filter={"Prefix": "vault/"}))
     put_rules(server.s3, source, rule(destination))
@@ -86,7 +88,8 @@ def test_plugin_refuses_a_configuration_and_a_replica(server):
 
 def test_deny_that_is_added_during_an_undo_applies_to_its_next_step(server):
     """The plugin adds the policy when the undo asks about the key ``trigger``."""
-    bucket, (_, keys) = server.bucket(versions=True), add_user(server, allow("s3:*"))
+    bucket = server.bucket(versions=True)
+    (_, keys) = add_user(server, allow("s3:*"))
     moment = datetime.now(UTC).isoformat()
     time.sleep(0.002)
     for key in ("trigger", "z"):

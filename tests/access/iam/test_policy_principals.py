@@ -124,7 +124,8 @@ def test_new_user_gets_no_rights_from_a_policy_for_a_deleted_user_of_its_name(
     iam, s3, put, reads, recreate, shown, arn_of, new_user, bucket
 ):
     bob = new_user()
-    arn, unique = arn_of(bob), iam.get_user(UserName=bob.user)["User"]["UserId"]
+    arn = arn_of(bob)
+    unique = iam.get_user(UserName=bob.user)["User"]["UserId"]
     put(("Allow", {"Principal": {"AWS": arn}}))
     assert reads(bob)
     assert shown() == {"AWS": arn}
@@ -167,7 +168,8 @@ def test_renamed_or_moved_user_is_still_named(iam, put, reads, shown, arn_of, ne
 
 
 def test_user_with_the_old_name_of_a_renamed_user_gets_no_rights(iam, put, reads, arn_of, new_user, name):
-    bob, carol = new_user(), new_user()
+    bob = new_user()
+    carol = new_user()
     put(("Allow", {"Principal": {"AWS": arn_of(bob)}}))
     iam.update_user(UserName=bob.user, NewUserName=name)
     iam.update_user(UserName=carol.user, NewUserName=bob.user)
@@ -204,7 +206,8 @@ def test_not_principal_with_ids_excepts_user_and_account(s3, connect, put, reads
 
     https://aws.amazon.com/premiumsupport/knowledge-center/explicit-deny-principle-elements-s3/
     """
-    bob, other = new_user(allow("s3:GetObject")), new_user(allow("s3:GetObject"))
+    bob = new_user(allow("s3:GetObject"))
+    other = new_user(allow("s3:GetObject"))
     ids = [connect("sts", *pair).get_caller_identity()["UserId"] for pair in ([bob], [])]
     put(("Deny", {"Principal": "*"}), Condition={"StringNotLike": {"aws:userid": ids}})
     assert (reads(bob), reads(other), reads(FIRST)) == (True, False, True)

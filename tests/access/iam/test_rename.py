@@ -16,7 +16,8 @@ from botocore.exceptions import ClientError
 from tests.support.accounts import FIRST, SECOND
 from tests.support.iam_policies import allow, deny, policy
 
-PAST, FUTURE = datetime(2000, 1, 1, tzinfo=UTC), datetime(2100, 1, 1, tzinfo=UTC)
+PAST = datetime(2000, 1, 1, tzinfo=UTC)
+FUTURE = datetime(2100, 1, 1, tzinfo=UTC)
 DENIED = "AccessDenied"
 
 

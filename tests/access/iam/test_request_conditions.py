@@ -17,7 +17,8 @@ import urllib3
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow, deny, policy
 
-PUBLIC, SECRET = {"Key": "class", "Value": "public"}, {"Key": "class", "Value": "secret"}
+PUBLIC = {"Key": "class", "Value": "public"}
+SECRET = {"Key": "class", "Value": "secret"}
 REQUEST_IS_PUBLIC = {"Condition": {"StringEquals": {"s3:RequestObjectTag/class": "public"}}}
 OBJECT_IS_PUBLIC = {"Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "public"}}}
 ONLY_TEAM = {"Condition": {"ForAllValues:StringEquals": {"s3:RequestObjectTagKeys": ["team"]}}}

@@ -13,7 +13,8 @@ from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Wire
 
 ENABLED = {"Status": "Enabled"}
-SMALL, LARGE = b"new", b"new" * 1_000_000
+SMALL = b"new"
+LARGE = b"new" * 1_000_000
 TAGGING = {"TagSet": [{"Key": "a", "Value": "b"}]}
 
 
@@ -25,7 +26,8 @@ class LateBody(io.BytesIO):
         self.happens = happens
 
     def read(self, size=-1):
-        happens, self.happens = self.happens, None
+        happens = self.happens
+        self.happens = None
         if happens is not None:
             happens()
         return super().read(size)
@@ -93,7 +95,8 @@ def test_put_stores_nothing_after_rights_were_lost(s3, slow, new_user, bucket, l
 
 
 def test_put_is_stored_when_others_lost_their_rights(iam, s3, slow, new_user, bucket):
-    pair, other = new_user(allow("s3:*")), new_user()
+    pair = new_user(allow("s3:*"))
+    other = new_user()
     happens = lambda: iam.delete_access_key(UserName=other.user, AccessKeyId=other.access_key)  # noqa: E731
     slow(pair, happens).put_object(Bucket=bucket, Key="a", Body=LARGE, Tagging="a=b")
     assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == LARGE
@@ -166,7 +169,8 @@ def test_chunked_upload_stores_nothing_after_its_user_was_deleted(server, s3, ne
 
 
 def test_form_stores_nothing_after_its_user_was_deleted(server, s3, connect, new_user, bucket, losses):
-    pair, boundary = new_user(allow("s3:*")), uuid.uuid4().hex
+    pair = new_user(allow("s3:*"))
+    boundary = uuid.uuid4().hex
     form = connect("s3", pair).generate_presigned_post(bucket, "a")
     # More than the buffers of the sockets: when all except the end is sent, the server has read the fields.
     fields = {**form["fields"], "file": "new" * 8_000_000}
@@ -189,7 +193,9 @@ def test_form_stores_nothing_after_its_user_was_deleted(server, s3, connect, new
 
 
 def test_call_to_the_admin_api_is_refused_after_its_user_was_deleted(server, new_user, losses):
-    pair, path, body = new_user(allow("bleepstore:*")), "/_bleepstore/v1/log-level", b'{"level": "info"}'
+    pair = new_user(allow("bleepstore:*"))
+    path = "/_bleepstore/v1/log-level"
+    body = b'{"level": "info"}'
     wire = Wire(server, Account(pair.access_key, pair.secret_key))
     signed = wire.signed("PUT", path, body)
     with wire.connect() as connection:

@@ -37,7 +37,9 @@ class Pair:
     """A source of the second account, and a destination of the same or the third account."""
 
     def __init__(self, server, owner):
-        self.server, self.s3, self.owner = server, server.client(SECOND), server.client(owner)
+        self.server = server
+        self.s3 = server.client(SECOND)
+        self.owner = server.client(owner)
         self.source = versioned_bucket(self.s3, ObjectLockEnabledForBucket=True)
         self.destination = versioned_bucket(self.owner, ObjectLockEnabledForBucket=True)
         self.objects = f"{self.destination}/*"
@@ -255,7 +257,8 @@ def logged(pair):
     ],
 )
 def test_refused_log_waits_is_reported_and_delays_no_other(server, denied):
-    pair, other = Pair(server, SECOND), Pair(server, SECOND)
+    pair = Pair(server, SECOND)
+    other = Pair(server, SECOND)
     put_logging(pair.s3, pair.source, pair.destination, "", TargetGrants=[EVERYONE_READS])
     put_logging(other.s3, other.source, other.destination, "")
     pair.refuse(*denied)

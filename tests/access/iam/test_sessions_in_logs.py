@@ -30,7 +30,10 @@ class Scene:
     """The user ``alice``, and the bucket ``lake`` with an access log and a target for each format."""
 
     def __init__(self, server, connect, consumer, http):
-        self.server, self.connect, self.consumer, self.http = server, connect, consumer, http
+        self.server = server
+        self.connect = connect
+        self.consumer = consumer
+        self.http = http
         self.admin("PUT", "log-level", b'{"level": "debug"}')
         self.s3, iam = self.client("s3", ADMIN), self.client("iam", ADMIN)
         for bucket in ("lake", "logs"):
@@ -111,7 +114,8 @@ def role(name):
 
 @pytest.mark.parametrize("format", FORMATS)
 def test_outputs_name_the_user_and_the_session(scene, format):
-    alice, plain = scene.alice, scene.session(scene.alice, "get_session_token")
+    alice = scene.alice
+    plain = scene.session(scene.alice, "get_session_token")
     sessions = {
         "job-1": scene.session(alice, **role("job-1")),
         None: alice,
@@ -119,7 +123,8 @@ def test_outputs_name_the_user_and_the_session(scene, format):
         "visitor": scene.session(alice, "get_federation_token", Name="visitor", Policy=policy(allow("*"))),
     }
     for name, request_id in {name: scene.put(pair, format) for name, pair in sessions.items()}.items():
-        lines, suffix = scene.lines(request_id), f":{name}" if name else ""
+        lines = scene.lines(request_id)
+        suffix = f":{name}" if name else ""
         assert ' user="alice" ' in lines["log"]
         assert re.findall(' session="(.*?)"', lines["log"]) == ([name] if name else [])
         request = json.loads(lines["requests"])
@@ -142,7 +147,9 @@ def test_outputs_name_the_account_of_a_session(scene, capsys, monkeypatch):
 
 def use_s3(scene, pair, version):
     """Send headers, URLs and forms that the policy allows or refuses. Returns the replies."""
-    s3, http, replies = scene.client("s3", pair, signature_version=version), scene.http, []
+    s3 = scene.client("s3", pair, signature_version=version)
+    http = scene.http
+    replies = []
     for key in ("aws/k", "minio/k", "refused"):
         outcome(s3.put_object, Bucket="lake", Key=key)
         url = s3.generate_presigned_url("put_object", {"Bucket": "lake", "Key": key})
@@ -172,7 +179,8 @@ def use_query(scene, pair, service, **parameters):
 
 
 def test_no_output_contains_a_secret_key_or_a_token(scene):
-    url, alice = scene.server.url, scene.alice
+    url = scene.server.url
+    alice = scene.alice
     new_key = {"UserName": "alice", "AccessKeyId": "alice-app", "SecretAccessKey": CHOSEN_SECRET}
     chosen = add_access_key(url, ADMIN, **new_key)
     assert outcome(add_access_key, url, ADMIN, **new_key)

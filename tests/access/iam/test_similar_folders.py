@@ -11,14 +11,17 @@ from bleepstore.client.rights import MissingFolder, missing_folder
 from tests.support.printed_keys import pair_in
 from tests.support.query_calls import outcome
 
-TYPED, OF_MAC = "Zo\u00eb/", "Zoe\u0308/"
+TYPED = "Zo\u00eb/"
+OF_MAC = "Zoe\u0308/"
 
 
 class Listings:
     """A bucket with pages of two entries."""
 
     def __init__(self, *keys, refused=()):
-        self.keys, self.refused, self.calls = sorted(keys), refused, 0
+        self.keys = sorted(keys)
+        self.refused = refused
+        self.calls = 0
 
     async def list_objects(self, bucket, prefix, delimiter, after="", limit=2):
         self.calls += 1

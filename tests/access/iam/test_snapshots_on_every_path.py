@@ -19,7 +19,8 @@ from tests.support.shell import environment
 from tests.support.waiting import PATIENCE
 from tests.support.wire.signed_wire import Wire
 
-EVERYTHING, NAMED = allow("*"), allow(["s3:*", "bleepstore:DeleteSnapshot"])
+EVERYTHING = allow("*")
+NAMED = allow(["s3:*", "bleepstore:DeleteSnapshot"])
 KEEP_BUCKET = deny("s3:DeleteBucket")
 WITH_VERSION_ID = {"Null": {"s3:versionid": "false"}}
 TLS = httpx.create_ssl_context(trust_env=False)
@@ -146,11 +147,13 @@ ALL_BUT_ACLS = {"Effect": "Allow", "NotAction": "s3:PutBucketAcl", "Resource": "
 @pytest.mark.parametrize("statement", [EVERYTHING, ALL_BUT_ACLS], ids=["star", "NotAction"])
 @pytest.mark.parametrize("own", [allow("s3:*"), allow("s3:GetBucketTagging")], ids=["s3", "nothing"])
 def test_bucket_policy_gives_no_right_to_snapshots(server, statement, own):
-    bucket, (_, keys) = server.bucket("a"), add_user(server, own)
+    bucket = server.bucket("a")
+    (_, keys) = add_user(server, own)
     put_policy(server, bucket, statement)
     assert not may_remove(server, keys, bucket, everywhere=statement is EVERYTHING)
     take(server, bucket)
-    path, restore = f"/buckets/{bucket}/snapshots", {"prefix": "", "dry_run": True}
+    path = f"/buckets/{bucket}/snapshots"
+    restore = {"prefix": "", "dry_run": True}
     paths = {
         "read": lambda: by_headers(server, keys, "GET", f"/{bucket}/a", x_tigris_snapshot_version="monday"),
         "list": lambda: admin_call(server, "GET", path, account=keys)[0],
@@ -181,7 +184,8 @@ def test_bucket_policy_gives_no_right_to_snapshots(server, statement, own):
     ],
 )
 def test_deny_of_deletions_refuses_a_removal_that_no_allow_names(server, statements, expected):
-    (user, keys), bucket = add_user(server, *statements), server.bucket()
+    (user, keys) = add_user(server, *statements)
+    bucket = server.bucket()
     assert may_remove(server, keys, bucket) is expected
     assert is_explained_as_allowed(server, user, "bleepstore:DeleteSnapshot", bucket) is expected
 
@@ -196,7 +200,8 @@ def test_deny_protects_snapshots_in_every_kind_of_policy(server, place, allowing
 
 @pytest.mark.parametrize("place", LIMITS)
 def test_limit_cannot_lift_the_deny_of_its_user_or_the_bucket(server, place):
-    bucket, of_user = server.bucket(), [EVERYTHING, KEEP_BUCKET]
+    bucket = server.bucket()
+    of_user = [EVERYTHING, KEEP_BUCKET]
     assert not may_remove(server, keys_with(server, place, NAMED, of_user=of_user), server.bucket())
     put_policy(server, bucket, KEEP_BUCKET)
     assert may_remove(server, keys_with(server, place, EVERYTHING, of_user=[NAMED]), bucket)
@@ -234,15 +239,18 @@ def test_deny_protects_snapshots_in_the_dialect(in_dialect, statements, expected
 
 @pytest.mark.parametrize("place", PLACES)
 def test_deny_of_put_object_refuses_a_fork_in_every_kind_of_policy(server, place):
-    keys, source = keys_with(server, place, allow("s3:*"), deny("s3:PutObject", "kept-*/*")), server.bucket()
+    keys = keys_with(server, place, allow("s3:*"), deny("s3:PutObject", "kept-*/*"))
+    source = server.bucket()
     assert not may_fork(server, keys, source, f"kept-{new_name()}", everywhere=place == "user")
     assert may_fork(server, keys, source, new_name())
 
 
 @pytest.mark.parametrize("fixture", ["server", "in_dialect"])
 def test_fork_needs_no_allow_of_put_object_but_a_deny_for_one_folder_refuses_it(request, fixture):
-    server, reading = request.getfixturevalue(fixture), allow(["s3:Get*", "s3:List*", "s3:CreateBucket"], "*")
-    source, name = server.bucket(), new_name()
+    server = request.getfixturevalue(fixture)
+    reading = allow(["s3:Get*", "s3:List*", "s3:CreateBucket"], "*")
+    source = server.bucket()
+    name = new_name()
     assert may_fork(
         server, keys_with(server, "user", reading, deny("s3:PutObject", f"{source}/*")), source, name
     )

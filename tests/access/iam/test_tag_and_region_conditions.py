@@ -15,7 +15,8 @@ from tests.support.iam_policies import allow
 
 TEAM_A = {"StringEquals": {"aws:RequestTag/team": "a"}}
 ONLY_TEAM = {"ForAllValues:StringEquals": {"aws:TagKeys": "team"}}
-A, B = {"Key": "team", "Value": "a"}, {"Key": "team", "Value": "b"}
+A = {"Key": "team", "Value": "a"}
+B = {"Key": "team", "Value": "b"}
 
 
 def create(client: Any, name: str, *tags: dict[str, str]) -> None:

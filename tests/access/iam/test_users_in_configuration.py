@@ -14,7 +14,8 @@ from tests.support.server import ServerProcess
 from tests.support.status_client import call, problems, wait_for_problem, wait_until_resolved
 
 APP = KeyPair("app", "app", "first-secret")
-DENIED, UNKNOWN = "403 AccessDenied", "403 InvalidAccessKeyId"
+DENIED = "403 AccessDenied"
+UNKNOWN = "403 InvalidAccessKeyId"
 
 
 def entry(pair=APP, **more):
@@ -32,7 +33,8 @@ class Store:
     """A server that is started again with other settings."""
 
     def __init__(self, folder, connect):
-        self.server, self._connect = ServerProcess(folder), connect
+        self.server = ServerProcess(folder)
+        self._connect = connect
         self.key_file = folder / "data.key"
 
     def start(self, *users, **settings):
@@ -103,9 +105,11 @@ def test_one_variable_gives_a_user_on_all_workers_and_its_secret_is_nowhere(any_
 
 @pytest.mark.full
 def test_unchanged_entries_write_nothing_and_changed_secret_ends_sessions(any_store):
-    store, more = any_store, {"groups": {"team": {"rights": ["all"]}}, "policies": {"all": allow("s3:*")}}
+    store = any_store
+    more = {"groups": {"team": {"rights": ["all"]}}, "policies": {"all": allow("s3:*")}}
     store.start(entry(groups=["team"]), **more)
-    session, documents = store.session(APP), store.documents()
+    session = store.session(APP)
+    documents = store.documents()
     store.start(entry(groups=["team"]), **more)
     assert (store.put(session), store.documents()) == ("", documents)
     changed = KeyPair("app", "app", "second-secret")
@@ -232,7 +236,8 @@ def test_key_follows_its_entry_to_another_name_and_replaced_key_is_removed(any_s
 
 
 def test_further_keys_have_an_expiry_and_a_policy(store):
-    narrow, old = KeyPair("app", "narrow", "second-secret"), KeyPair("app", "old", "third-secret")
+    narrow = KeyPair("app", "narrow", "second-secret")
+    old = KeyPair("app", "old", "third-secret")
     keys = [
         {"access_key": "narrow", "secret_key": narrow.secret_key, "policy": allow("s3:ListBucket")},
         {"access_key": "old", "secret_key": old.secret_key, "expires": "2020-01-31"},
@@ -260,7 +265,8 @@ def test_key_that_left_its_entry_is_removed_from_the_renamed_user(store):
 
 
 def test_disabled_key_stays_disabled_in_a_later_entry(store):
-    first, last = KeyPair("app", "app-2", "second-secret"), entry(name="last", rights=["read-write"])
+    first = KeyPair("app", "app-2", "second-secret")
+    last = entry(name="last", rights=["read-write"])
     store.start(entry(rights=["read-write"]))
     store.client("iam").update_access_key(UserName="app", AccessKeyId="app", Status="Inactive")
     store.start(entry(first, rights=["read-write:lake/raw/*"]), last)

@@ -38,7 +38,8 @@ class Sender:
     """The second account with a new bucket."""
 
     def __init__(self, server):
-        self.wire, self.unsigned = Wire(server, SECOND), Unsigned(server)
+        self.wire = Wire(server, SECOND)
+        self.unsigned = Unsigned(server)
         self.name = f"costly-{uuid.uuid4().hex[:12]}"
         self.arn = f"arn:aws:s3:::{self.name}"
         self.ask(200, "PUT", "", b"")
@@ -47,7 +48,8 @@ class Sender:
         """``target``: what follows the bucket."""
         if body and method in ("PUT", "POST") and "?" in target:
             headers["Content_MD5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
-        wire, target = self.wire if signed else self.unsigned, f"/{self.name}{target}"
+        wire = self.wire if signed else self.unsigned
+        target = f"/{self.name}{target}"
         return request_bytes(
             method, target, wire.signed(method, target, body, payload, **headers).headers, body or b""
         )

@@ -59,7 +59,8 @@ def add_key(server, *statements):
 
 def iam_status(server, caller, **form):
     """The form is not escaped, so that it holds the most characters."""
-    wire, body = Wire(server, FIRST), "&".join(f"{name}={value}" for name, value in form.items()).encode()
+    wire = Wire(server, FIRST)
+    body = "&".join(f"{name}={value}" for name, value in form.items()).encode()
     request = AWSRequest("POST", f"http://{wire.host}/", {"Host": wire.host}, body)
     SigV4Auth(Credentials(caller.access_key, caller.secret_key), "iam", "us-east-1").add_auth(request)
     with wire.connect() as connection:

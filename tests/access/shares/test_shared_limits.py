@@ -25,7 +25,8 @@ def running(directory, prelude="", **settings):
     server.prelude = prelude
     try:
         server.start()
-        busy, quiet = Wire(server, SECOND), Wire(server, THIRD)
+        busy = Wire(server, SECOND)
+        quiet = Wire(server, THIRD)
         assert busy.ask("PUT", "/busy", b"").status == quiet.ask("PUT", "/quiet", b"").status == 200
         yield busy, quiet
     finally:
@@ -161,7 +162,8 @@ def test_errors_of_one_account_do_not_hide_those_of_another_in_recent_requests(t
 @pytest.mark.full
 def test_sessions_and_keys_of_a_user_with_all_connections_lose_one_to_another_user(tmp_path):
     with running(tmp_path, server={"limits": {"connections": 8}}) as (busy, _), ExitStack() as stack:
-        server, pairs = busy.server, []
+        server = busy.server
+        pairs = []
         with closing(client(Wire(server), "iam")) as iam:
             for name in ("busy", "busy", "quiet"):
                 with suppress(iam.exceptions.EntityAlreadyExistsException):

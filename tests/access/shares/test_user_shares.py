@@ -61,7 +61,8 @@ class Scene:
 
     def __init__(self, server):
         self.server = server
-        self.s3, self.iam = connect(server.url, "s3", FIRST), connect(server.url, "iam", FIRST)
+        self.s3 = connect(server.url, "s3", FIRST)
+        self.iam = connect(server.url, "iam", FIRST)
         self.s3.create_bucket(Bucket="busy")
         self.busy, self.quiet = self._new_user("busy"), self._new_user("quiet")
         self.bystanders = Bystander(server), Bystander(server, self.quiet, "quiet")
@@ -84,7 +85,8 @@ class Scene:
 
     def check(self, work):
         """Fail if a bystander waits too long during ``work``, or if the server grows too much."""
-        before, (account, user) = memory(self.server, "VmRSS"), self.bystanders
+        before = memory(self.server, "VmRSS")
+        (account, user) = self.bystanders
         waits = []
         for _ in range(ATTEMPTS):
             waits.append(account.longest_wait(lambda: waits.append(user.longest_wait(work))))
@@ -191,7 +193,8 @@ def test_listeners_that_read_nothing_over_tls_take_little_memory(tmp_path_factor
         before = memory(server, "VmRSS")
         for _ in range(LISTENERS + 2):
             last = listen_without_reading(server, stack, "busy", FIRST, context)
-        last_key, received = b'"key":"%04d' % (long_keys(s3) - 1), b""
+        last_key = b'"key":"%04d' % (long_keys(s3) - 1)
+        received = b""
         while last_key not in received:
             data = last.recv(65536)
             assert data

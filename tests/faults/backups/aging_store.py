@@ -44,7 +44,9 @@ class AgingStore(SavedStore):
     """Milliseconds by which the clock of the store is ahead."""
 
     def use_clock(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        write, listing, written = TargetFiles.write, TargetFiles.listing, dict[str, int]()
+        write = TargetFiles.write
+        listing = TargetFiles.listing
+        written = dict[str, int]()
         write_batch = TargetFiles.write_batch
 
         async def timed_write(files: TargetFiles, name: str, *values: Any, **more: Any) -> bool:

@@ -14,10 +14,13 @@ from tests.support.encryption import MODES, content, mode_of, refused, to_read
 from tests.support.iam_policies import allow, policy
 from tests.support.server import ServerProcess
 
-VAULT, CHURN, USER = "secret-vault", "secret-churn", "secret-user"
+VAULT = "secret-vault"
+CHURN = "secret-churn"
+USER = "secret-user"
 PLAIN_TEXT = b"These secret words are in each object. "
 UNTIL = datetime(2099, 1, 1, tzinfo=UTC)
-SIZES, KINDS = (100, 70_000, 3000), ("s3", "plain", "kms", "customer")
+SIZES = (100, 70_000, 3000)
+KINDS = ("s3", "plain", "kms", "customer")
 
 
 def body_of(number: int, size: int) -> bytes:
@@ -43,7 +46,8 @@ class BusyStore:
     """``VAULT`` has locked versions. The objects of ``CHURN`` are overwritten, which leaves unused blobs."""
 
     def __init__(self, server: ServerProcess) -> None:
-        self.server, self._writes = server, 0
+        self.server = server
+        self._writes = 0
         self.versions: dict[str, Version] = {}
         self.churn: dict[str, int] = {}
         self.users: list[Account] = []
@@ -57,7 +61,8 @@ class BusyStore:
         return Promise(frozenset(self.versions), dict(self.churn), tuple(self.users))
 
     def add_user(self) -> None:
-        iam, name = self.server.iam, f"{USER}-{len(self.users)}"
+        iam = self.server.iam
+        name = f"{USER}-{len(self.users)}"
         iam.create_user(UserName=name)
         rights = policy(allow("s3:ListBucket", VAULT))
         iam.put_user_policy(UserName=name, PolicyName="secret-policy", PolicyDocument=rights)

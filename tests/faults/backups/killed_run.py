@@ -27,7 +27,8 @@ _HEAD = 2048
 
 
 def arm(step: Sequence[str]) -> None:
-    left, lock = [*step], threading.Lock()
+    left = [*step]
+    lock = threading.Lock()
 
     def happens(event: str) -> None:
         with lock:
@@ -60,7 +61,8 @@ def _watched(call: Callable[..., None], method: str, happens: Callable[[str], No
 def _watch_requests(happens: Callable[[str], None]) -> None:
     """The three SDKs use ``http.client``."""
     connection: Any = http.client.HTTPConnection
-    send, getresponse = connection.send, connection.getresponse
+    send = connection.send
+    getresponse = connection.getresponse
 
     def watched_send(self: Any, data: Any) -> None:
         if len(head := vars(self).get("head", "")) < _HEAD:
@@ -75,7 +77,8 @@ def _watch_requests(happens: Callable[[str], None]) -> None:
             happens(f"after {head}")
         return response
 
-    connection.send, connection.getresponse = watched_send, watched_getresponse
+    connection.send = watched_send
+    connection.getresponse = watched_getresponse
 
 
 def travel(days: int, old_files: Collection[str]) -> None:

@@ -17,9 +17,13 @@ from tests.support.server import ServerProcess
 
 class ServedBackups:
     def __init__(self, server: ServerProcess, folder: Path) -> None:
-        self.server, self.s3, self.folder = server, server.s3, folder
-        self.target, self.key = folder / "target", key_file(folder / "backup.key")
-        self.url, self.bucket = f"file://{self.target}", f"photos-{secrets.token_hex(4)}"
+        self.server = server
+        self.s3 = server.s3
+        self.folder = folder
+        self.target = folder / "target"
+        self.key = key_file(folder / "backup.key")
+        self.url = f"file://{self.target}"
+        self.bucket = f"photos-{secrets.token_hex(4)}"
         self.s3.create_bucket(Bucket=self.bucket)
 
     def command(self, *words: object, status: int = 0) -> tuple[str, str]:

@@ -56,7 +56,8 @@ class Service:
 
     def receive(self, store: SavedStore) -> SavedStore:
         """Give a store a new target here."""
-        store.url, store.environ = self.new_url(), self.access()
+        store.url = self.new_url()
+        store.environ = self.access()
         return store
 
     def files(self, url: str) -> dict[str, bytes]:

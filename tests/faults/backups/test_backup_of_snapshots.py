@@ -34,7 +34,8 @@ def test_restored_server_finishes_the_copies_exactly(store, tmp_path, kind):
         await opened.put("photos", {"c": b"newer", "bb": b"added"})
 
     on_store(store.data, begin)
-    server, target = ServerProcess(tmp_path / "server"), store.url if kind == "url" else tmp_path / "backup"
+    server = ServerProcess(tmp_path / "server")
+    target = store.url if kind == "url" else tmp_path / "backup"
     assert "4 objects" in store.run("backup", store.data, target)
     store.run("restore", server.data, target)
     on_store(server.data, lambda opened: opened.delete("photos", "b"))

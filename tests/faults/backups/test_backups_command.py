@@ -36,7 +36,8 @@ def test_commands_need_only_url_and_key_and_create_nothing(aging):
     aging.back_up()
     aging.later(1)
     shutil.rmtree(aging.data)
-    before, words = files_in(aging.target), (aging.url, "--key-file", aging.key)
+    before = files_in(aging.target)
+    words = (aging.url, "--key-file", aging.key)
     head, first, second, total = aging.command("backups", *words)[0].splitlines()
     assert head.split() == ["NUMBER", "TIME", "OBJECTS", "SIZE", "NOTES"]
     assert (first.split()[0], second.split()[-3:]) == ("1", ["3", "300", "KiB"])

@@ -14,7 +14,8 @@ LIMIT = after_run.DAILY_LIMIT // 20
 @pytest.fixture
 def requested(aging, monkeypatch):
     """The bytes that were requested from the target, by day. A dropped response counts whole."""
-    real, days = FilesBackend.open, {}
+    real = FilesBackend.open
+    days = {}
 
     async def counted(backend, blob, start=0, length=None):
         day = aging.now // DAY

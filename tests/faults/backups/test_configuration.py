@@ -18,7 +18,8 @@ pytestmark = pytest.mark.full
 @pytest.mark.system
 def test_missing_backend_fails_config_check_and_backup_but_no_other_command(store, tmp_path):
     python = install_only(tmp_path / "kernel", *KERNEL)
-    store.url, store.section = "s3://offsite/store", {"aws": {"endpoint_url": "http://127.0.0.1:1"}}
+    store.url = "s3://offsite/store"
+    store.section = {"aws": {"endpoint_url": "http://127.0.0.1:1"}}
 
     def partial(*words):
         line = [python, "-m", "bleepstore", *words, "--config", store.configure()]

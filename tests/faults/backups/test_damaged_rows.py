@@ -155,7 +155,8 @@ def test_restored_store_keeps_its_checksums(store, tmp_path, words):
         server.iam.create_access_key(UserName="alice")  # a restore changes its row
     finally:
         server.stop()
-    place, new = store.url if words[0] == "url" else tmp_path / "backup", tmp_path / "new"
+    place = store.url if words[0] == "url" else tmp_path / "backup"
+    new = tmp_path / "new"
     store.run("backup", store.data, place)
     store.run("restore", new, place, *words[1:])
     with contextlib.closing(connect(new / "metadata.db", read_only=True)) as database:

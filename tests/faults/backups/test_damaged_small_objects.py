@@ -72,7 +72,8 @@ def test_missing_refuses_bytes_with_another_checksum(aging):
 
 
 def test_earlier_state_of_a_folder_fixes_what_its_restore_names(aging):
-    plain, new = aging.folder / "plain backup", aging.folder / "new"
+    plain = aging.folder / "plain backup"
+    new = aging.folder / "new"
     aging.run("backup", aging.data, plain)
     state = shutil.move(shutil.copytree(plain, aging.folder / "copy"), plain / "earlier-20260131T030000Z")
     damage(plain)
@@ -103,10 +104,12 @@ def test_remedy_of_a_restored_server_names_its_backup_after_a_failed_read(aging,
 
 
 def test_printed_remedy_fixes_shared_locked_and_encrypted_objects_while_the_server_runs(tmp_path):
-    store, root = SavedStore(tmp_path), key_file(tmp_path / "root.key")
+    store = SavedStore(tmp_path)
+    root = key_file(tmp_path / "root.key")
     server = encrypting_server(tmp_path, encryption={"root_key_file": str(root)}).start()
     try:
-        s3, body = server.s3, b"small" * 400
+        s3 = server.s3
+        body = b"small" * 400
         s3.create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
         s3.put_object(Bucket="photos", Key="a", Body=body, ObjectLockLegalHoldStatus="ON")
         s3.copy_object(Bucket="photos", Key="copy", CopySource="photos/a")

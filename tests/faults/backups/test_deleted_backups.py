@@ -16,7 +16,8 @@ from tests.support.waiting import PATIENCE
 
 @pytest.mark.parametrize("service", kinds("bleepstore"), indirect=True)
 def test_drill_removes_more_than_one_page_of_delete_markers(service, store):
-    s3, bucket = service.client, {"Bucket": "offsite"}
+    s3 = service.client
+    bucket = {"Bucket": "offsite"}
     s3.create_bucket(**bucket)
     s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
     service.receive(store).url = "s3://offsite/store"

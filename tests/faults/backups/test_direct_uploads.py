@@ -18,7 +18,8 @@ from tests.support.emulators import faulty_http, gcp_stub
 from tests.support.encryption import MIB, content
 
 pytestmark = pytest.mark.anyio
-OURS, THEIRS = content(3 * MIB + 1), content(3 * MIB + 2)
+OURS = content(3 * MIB + 1)
+THEIRS = content(3 * MIB + 2)
 
 
 @pytest.fixture(
@@ -39,7 +40,8 @@ def cloud(request, tmp_path_factory):
 
 @pytest.fixture
 async def files(cloud, monkeypatch):
-    (proxy, environ), prefix = cloud, os.urandom(4).hex()
+    (proxy, environ) = cloud
+    prefix = os.urandom(4).hex()
     for name, value in environ.items():
         monkeypatch.setenv(name, value)
     if isinstance(proxy, gcp_stub.Stub):

@@ -34,7 +34,9 @@ def descriptions(service, url):
 
 @pytest.mark.parametrize("service", kinds(ci=("folder",)), indirect=True)
 def test_server_is_restored_from_url_credentials_and_key_and_the_target_shows_nothing(service, tmp_path):
-    url, key, environ = service.new_url(), key_file(tmp_path / "backup.key"), service.access()
+    url = service.new_url()
+    key = key_file(tmp_path / "backup.key")
+    environ = service.access()
     root_key = key_file(tmp_path / "root.key")
     lost = encrypting_server(tmp_path / "machine")
     lost.environ = environ

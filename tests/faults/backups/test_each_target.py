@@ -61,7 +61,8 @@ def test_place_of_a_gateway_is_refused(service, store):
 @each_kind
 def test_gateway_refuses_a_target(service, store, tmp_path):
     service.receive(store).back_up()
-    before, prefix = service.files(store.url), store.url.rpartition("/")[2]
+    before = service.files(store.url)
+    prefix = store.url.rpartition("/")[2]
     backend, section = {
         "folder": ("files", {"path": store.url.removeprefix("file://")}),
         "gcp": ("gcp", {"bucket": BUCKET, "prefix": prefix}),

@@ -63,7 +63,8 @@ def test_find_lists_each_state_once_and_reads_each_base_once(served, monkeypatch
         served.delete(f"a/new-{number - 1}", *(f"filler/{one}" for one in range(12) if number == 5))
         served.put({f"more/{one}": blob_of(one)[:60_000] for one in range(60) if number == 3})
         served.back_up()
-    read, reads = TargetFiles.read, Counter()
+    read = TargetFiles.read
+    reads = Counter()
     monkeypatch.setattr(TargetFiles, "read", lambda files, name: reads.update([name]) or read(files, name))
     *states, _ = served.lines("find", "a/")
     assert [(one["key"], one["number"]) for one in states] == [
@@ -298,7 +299,8 @@ def test_plain_folder_is_refused_with_commands_that_do_the_job(aging):
 
 @pytest.mark.parametrize("kind", ["url", "folder"])
 def test_export_of_a_prefix_that_the_backup_lacks_exits_with_1(aging, kind):
-    source, exported = aging.url if kind == "url" else aging.folder / "plain", aging.folder / "out"
+    source = aging.url if kind == "url" else aging.folder / "plain"
+    exported = aging.folder / "out"
     aging.run("backup", aging.data, source)
     for words in (("--prefix", "none"), ("--bucket", "photos/none")):
         assert "0 objects: 1 not found" in aging.run("export", source, exported, *words, status=1)

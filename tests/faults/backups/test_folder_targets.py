@@ -58,7 +58,8 @@ def test_target_is_not_taken_for_an_ordinary_folder(store, cause, tmp_path, monk
     store.back_up()
     (current := tmp_path / "current").mkdir()
     monkeypatch.chdir(current)
-    before, place = files_in(store.target), store.url if "URL" in cause else store.target
+    before = files_in(store.target)
+    place = store.url if "URL" in cause else store.target
     for command in (
         ("import", place, current),
         ("scrub", place),

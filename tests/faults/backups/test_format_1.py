@@ -33,7 +33,8 @@ def test_backup_is_restored_with_versions_locks_users_and_keys(frozen, number):
     server = encrypting_server(frozen.folder / "new", encryption=root_key)
     frozen.run("restore", server.data, frozen.url, "--number", number)
     try:
-        user, versions = server.start().client(Account(*expected["user"])), {}
+        user = server.start().client(Account(*expected["user"]))
+        versions = {}
         for bucket in ("locked", "plain"):
             for one in user.list_object_versions(Bucket=bucket)["Versions"]:
                 address = {"Bucket": bucket, "Key": one["Key"], "VersionId": one["VersionId"]}

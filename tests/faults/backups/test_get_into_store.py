@@ -40,7 +40,8 @@ def before_commit(monkeypatch, action):
 
 
 def test_get_refuses_another_owner_and_replaces_no_write_of_the_same_moment(served, monkeypatch):
-    other, foreign = served.server.client(account=SECOND), f"{served.bucket}-foreign"
+    other = served.server.client(account=SECOND)
+    foreign = f"{served.bucket}-foreign"
     other.create_bucket(Bucket=foreign)
     served.put({"a": b"secret"})
     lose(served, "a")
@@ -73,8 +74,10 @@ def policy(bucket, effect):
 
 
 def test_deleted_bucket_is_created_for_its_owner_and_is_not_more_open(served):
-    served.s3, served.bucket = served.server.client(account=SECOND), f"{served.bucket}-second"
-    s3, named = served.s3, {"Bucket": served.bucket}
+    served.s3 = served.server.client(account=SECOND)
+    served.bucket = f"{served.bucket}-second"
+    s3 = served.s3
+    named = {"Bucket": served.bucket}
     rule = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
     s3.create_bucket(**named)
     s3.put_bucket_encryption(**named, ServerSideEncryptionConfiguration=rule)
@@ -110,7 +113,8 @@ def test_object_keeps_its_encryption_unless_the_bucket_has_one_and_sse_c_is_name
 
 
 def test_multipart_object_keeps_its_etag_and_annotations(served):
-    s3, named = served.s3, {"Bucket": served.bucket, "Key": "a"}
+    s3 = served.s3
+    named = {"Bucket": served.bucket, "Key": "a"}
     upload = {
         **named,
         "UploadId": s3.create_multipart_upload(**named, ServerSideEncryption="AES256")["UploadId"],

@@ -54,14 +54,20 @@ class Trial:
     """Each run is a day later than the last one, so it has backups to expire and files to prune."""
 
     def __init__(self, service, busy):
-        self.service, self.busy, self.day, self.promises = service, busy, 0, {}
+        self.service = service
+        self.busy = busy
+        self.day = 0
+        self.promises = {}
         self.store = service.receive(SavedStore(busy.server.directory))
 
     def run(self, step=()):
         """Returns whether the run was killed."""
-        store, server, self.day = self.store, self.busy.server, self.day + 1
+        store = self.store
+        server = self.busy.server
+        self.day = self.day + 1
         server.settings = {**server.settings, "backup": {"key_file": str(store.key), "keep": "1d"}}
-        old, promise = [*self.service.files(store.url)], self.busy.promise()
+        old = [*self.service.files(store.url)]
+        promise = self.busy.promise()
         prelude = (
             f"from tests.faults.backups import killed_run as k\nk.travel({self.day}, {old})\nk.arm({step})\n"
         )

@@ -67,7 +67,8 @@ def test_salvage_takes_a_lost_database_and_damaged_files_from_a_url(store):
 def test_salvage_takes_a_damaged_row_from_a_url(store):
     store.put(MORE)
     store.back_up()
-    database, new = store.data / "metadata.db", store.folder / "new"
+    database = store.data / "metadata.db"
+    new = store.folder / "new"
     at = place_of(database, "current", b"more-0")
     flip_bit(database, at)
     flip_bit(database, at + 1)
@@ -78,7 +79,8 @@ def test_salvage_takes_a_damaged_row_from_a_url(store):
 @pytest.fixture
 def server(tmp_path):
     """A running server with encrypted objects and one backup."""
-    store, root = SavedStore(tmp_path), key_file(tmp_path / "root.key")
+    store = SavedStore(tmp_path)
+    root = key_file(tmp_path / "root.key")
     server = encrypting_server(tmp_path, encryption={"root_key_file": str(root)}).start()
     try:
         server.s3.create_bucket(Bucket="photos")

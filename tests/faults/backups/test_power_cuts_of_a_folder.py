@@ -15,8 +15,10 @@ pytestmark = [pytest.mark.full, pytest.mark.system]
 
 
 def test_each_backup_that_a_power_cut_leaves_is_complete(store, tmp_path):
-    log, later = DiskLog(tmp_path, store.target), {"photos/later": content(100_000)}
-    warm, ends = Warm(log.environment), []
+    log = DiskLog(tmp_path, store.target)
+    later = {"photos/later": content(100_000)}
+    warm = Warm(log.environment)
+    ends = []
     try:
         for is_second in (False, True):
             if is_second:
@@ -28,7 +30,9 @@ def test_each_backup_that_a_power_cut_leaves_is_complete(store, tmp_path):
             ends.append(len(log.entries()))
     finally:
         warm.close()
-    disk, left, checked = Disk(), tmp_path / "left", set()
+    disk = Disk()
+    left = tmp_path / "left"
+    checked = set()
     store.url = f"file://{left}/backups"
     for count, entry in enumerate(log.entries(), 1):
         disk.play([entry])

@@ -26,7 +26,10 @@ class Reads:
     """It records the files that are opened at the target, and fails those with ``refused`` in their name."""
 
     def __init__(self, monkeypatch):
-        self.opened, self.refused, self.times, open_file = [], None, -1, FilesBackend.open
+        self.opened = []
+        self.refused = None
+        self.times = -1
+        open_file = FilesBackend.open
         read_batch = FilesBackupTarget.read_batch
 
         async def open_or_fail(backend, blob, *span):
@@ -65,10 +68,13 @@ def assert_stopped(output, cause="HTTP 403"):
 
 
 def test_refused_restore_stops_and_continues_with_the_other_files(aging, reads):
-    new, reads.refused = aging.folder / "new", saved_file(aging, "more-1").name
+    new = aging.folder / "new"
+    reads.refused = saved_file(aging, "more-1").name
     assert_stopped(aging.run("restore", new, aging.url, status=2))
     assert not (new / "metadata.db").exists()
-    refused, reads.refused, reads.opened = reads.refused, None, []
+    refused = reads.refused
+    reads.refused = None
+    reads.opened = []
     aging.run("restore", new, aging.url)
     assert [name[-32:] for name in reads.opened if name.startswith(("blobs", "bases"))] == [refused]
     assert (aging.objects(new), Problems(new).recorded()) == (FILES | MORE, [])
@@ -114,11 +120,14 @@ def test_continued_salvage_keeps_its_downloads(aging, reads):
 def test_broken_download_continues_behind_the_received_bytes(aging, monkeypatch):
     aging.put(large := {"photos/huge": os.urandom(3 << 20)})
     aging.back_up()
-    name, starts, open_file = saved_file(aging, "huge").name, [], FilesBackend.open
+    name = saved_file(aging, "huge").name
+    starts = []
+    open_file = FilesBackend.open
 
     class Broken:
         def __init__(self, reader):
-            self.close, self._reader = reader.close, reader
+            self.close = reader.close
+            self._reader = reader
 
         async def __aiter__(self):
             async for piece in self._reader:
@@ -139,7 +148,8 @@ def test_broken_download_continues_behind_the_received_bytes(aging, monkeypatch)
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.EACCES])
 def test_unreadable_file_of_a_plain_folder_is_not_damage(aging, monkeypatch, number):
-    plain, new = aging.folder / "plain", aging.folder / "new"
+    plain = aging.folder / "plain"
+    new = aging.folder / "new"
     aging.run("backup", aging.data, plain)
 
     def fail(*_):
@@ -150,7 +160,8 @@ def test_unreadable_file_of_a_plain_folder_is_not_damage(aging, monkeypatch, num
         patch.setattr(blobs, "link_or_copy", fail)
         assert_stopped(aging.run("restore", new, plain, status=2), os.strerror(number))
         next(aging.data.glob("objects/blobs/*/*")).unlink()
-        saved, open_file = str(next(plain.glob("objects/blobs/*/*"))), os.open
+        saved = str(next(plain.glob("objects/blobs/*/*")))
+        open_file = os.open
         patch.setattr(
             os,
             "open",

@@ -42,10 +42,8 @@ def restore(store, *words, prelude=""):
 def test_restore_reads_each_file_once_and_writes_nothing_to_the_target(store):
     store.put(MORE)
     store.back_up()
-    before, times = (
-        files_in(store.target),
-        {path: path.stat().st_mtime_ns for path in store.target.rglob("*")},
-    )
+    before = files_in(store.target)
+    times = {path: path.stat().st_mtime_ns for path in store.target.rglob("*")}
     new = store.folder / "new"
     assert files_read(store, "restore", new, store.url) == [name for name in before if "blobs/" in name]
     assert {path: path.stat().st_mtime_ns for path in store.target.rglob("*")} == times
@@ -56,7 +54,8 @@ def test_restore_reads_each_file_once_and_writes_nothing_to_the_target(store):
 def test_missing_and_changed_files_are_named_and_the_rest_is_restored(store):
     store.put(MORE)
     store.back_up()
-    lost, changed = saved_file(store, "more-0"), saved_file(store, "more-1")
+    lost = saved_file(store, "more-0")
+    changed = saved_file(store, "more-1")
     intact = {file: file.read_bytes() for file in (lost, changed)}
     lost.unlink()
     change(changed)
@@ -101,8 +100,10 @@ def test_damaged_base_is_named_and_creates_no_store(store):
 @pytest.mark.full
 def test_bad_input_is_named_and_creates_nothing(store):
     store.back_up()
-    other, new = key_file(store.folder / "other.key"), store.folder / "new"
-    folder, key = store.folder / "folder", ("--key-file", store.key)
+    other = key_file(store.folder / "other.key")
+    new = store.folder / "new"
+    folder = store.folder / "folder"
+    key = ("--key-file", store.key)
     run("backup", store.data, folder)
     before = sorted(store.folder.rglob("*"))
     for words, message in (

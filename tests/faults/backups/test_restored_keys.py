@@ -27,7 +27,9 @@ from tests.support.encryption import (
 )
 from tests.support.kinds_of_keys import create_user
 
-KINDS, LARGE, PARTS = ("s3", "kms", "customer"), content(200_000), (content(5 * MIB), content(70_000))
+KINDS = ("s3", "kms", "customer")
+LARGE = content(200_000)
+PARTS = (content(5 * MIB), content(70_000))
 DENY = {
     "Version": "2012-10-17",
     "Statement": [{"Effect": "Deny", "Action": "s3:*", "Resource": "arn:aws:s3:::kept/small"}],
@@ -100,7 +102,8 @@ def lost(tmp_path_factory):
 
     try:
         facts = SimpleNamespace(store=store, user=fill(server), versions=versions(server))
-        facts.labels, facts.keys = labels(server.data), [root.read_text(), (home / "data.key").read_text()]
+        facts.labels = labels(server.data)
+        facts.keys = [root.read_text(), (home / "data.key").read_text()]
         back_up()
         facts.time = datetime.datetime.now(datetime.UTC).isoformat(timespec="microseconds")
         run("key", "add", root)
@@ -164,7 +167,8 @@ def test_old_backup_brings_back_everything_with_one_printed_command(lost, tmp_pa
 
 
 def test_other_key_files_are_not_replaced(lost, tmp_path):
-    configured, default = key_file(tmp_path / "root.key"), key_file(tmp_path / "new.key")
+    configured = key_file(tmp_path / "root.key")
+    default = key_file(tmp_path / "new.key")
     before = [configured.read_bytes(), default.read_bytes()]
     environ = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(configured)}
     facts = restore(lost, tmp_path / "new", "--number", 1, environ=environ)
@@ -195,7 +199,8 @@ def read_only_outside(path, flags, *rest, **more):
     return open_file(path, flags, *rest, **more)
 os.open = read_only_outside
 """
-    new, store = tmp_path / "new", lost.store
+    new = tmp_path / "new"
+    store = lost.store
     done = run_command(
         "restore", new, store.url, "--key-file", store.key, "--number", 1, "--json", prelude=prelude
     )

@@ -35,7 +35,8 @@ TargetFiles.write = paused
 @contextlib.contextmanager
 def paused_run(store):
     """A run that waits while it sends its base, until the file ``paused`` is removed."""
-    flag, log = store.folder / "paused", store.folder / "run.log"
+    flag = store.folder / "paused"
+    log = store.folder / "run.log"
     log.touch()
     words = ["backup", str(store.data), "--config", str(store.configure())]
     process = fork(log, words, {}, PAUSE.format(flag=str(flag)))

@@ -69,7 +69,8 @@ def test_target_in_or_around_the_store_is_refused(store, tmp_path):
 
 
 def test_served_folder_holds_neither_key_nor_target_and_has_only_metadata(tmp_path):
-    store, served = SavedStore(tmp_path / "store"), tmp_path / "served"
+    store = SavedStore(tmp_path / "store")
+    served = tmp_path / "served"
     (served / "photos").mkdir(parents=True)
     settings = {"storage": {"backend": "files", "files": {"path": str(served)}}}
     ServerProcess(store.folder, settings=settings).start().stop()

@@ -26,7 +26,8 @@ def points(store):
 
 
 def test_first_run_warns_of_key_and_disk_and_the_second_sends_nothing(store):
-    first, before = store.run("backup", store.data), files_in(store.target)
+    first = store.run("backup", store.data)
+    before = files_in(store.target)
     assert f"Keep a copy of the key {store.key}" in first
     assert "on the same disk as the store" in first
     second = store.back_up()

@@ -18,7 +18,8 @@ from tests.support.server import ServerProcess
 
 pytestmark = pytest.mark.full
 one_s3 = pytest.mark.parametrize("service", kinds("bleepstore"), indirect=True)
-MARKER, LOCKED = ".bleepstore/store", "ObjectLockedByBucketPolicy"
+MARKER = ".bleepstore/store"
+LOCKED = "ObjectLockedByBucketPolicy"
 MANY = {f"photos/{number}": content(70_000 + number) for number in range(10)} | {
     "photos/film": content(9 * MIB)
 }
@@ -28,10 +29,13 @@ class R2:
     """It takes one write a second to a name. With a bucket lock, it refuses overwrites and deletes."""
 
     def __init__(self, lock_status=0):
-        self.lock_status, self.written, self.throttled = lock_status, {}, []
+        self.lock_status = lock_status
+        self.written = {}
+        self.throttled = []
 
     def __call__(self, request):
-        name, now = request.target.partition("?")[0], time.monotonic()
+        name = request.target.partition("?")[0]
+        now = time.monotonic()
         is_of_upload = "uploads" in request.query or (
             "uploadId" in request.query and request.method != "POST"
         )
@@ -40,7 +44,8 @@ class R2:
         if now - self.written.get(name, -1) < 1:
             self.throttled.append(name)
             return faulty_http.error_of(429, "TooManyRequests")
-        existed, self.written[name] = name in self.written, now
+        existed = name in self.written
+        self.written[name] = now
         return (
             faulty_http.error_of(self.lock_status, LOCKED)
             if existed and self.lock_status
@@ -77,7 +82,8 @@ def test_each_run_tests_the_precondition_once_and_passes_a_lock(proxy, store, lo
 def test_other_refusals_of_the_test_fail_with_their_cause(proxy, service, store, status, code):
     store.back_up()
     store.put(MANY)
-    before, store.section = service.files(store.url), {"aws": {"attempts": 1}}
+    before = service.files(store.url)
+    store.section = {"aws": {"attempts": 1}}
     proxy.arm(faulty_http.refused(status, code), times=100, target=MARKER, header="if-none-match")
     message = store.back_up(status=2)
     assert f"HTTP {status} {code}" in message
@@ -151,7 +157,8 @@ def test_private_authority_and_demanded_encryption_are_settings(store, tmp_path,
         refusal = deny("s3:PutObject", f"{BUCKET}/*") | {"Principal": "*"}
         denials = (refusal | {"Condition": {"StringNotEquals": {name: value}}} for name, value in demands)
         client.put_bucket_policy(Bucket=BUCKET, Policy=policy(*denials))
-        store.url, store.environ = f"s3://{BUCKET}/store", aws.KEYS | NO_METADATA_SERVICE
+        store.url = f"s3://{BUCKET}/store"
+        store.environ = aws.KEYS | NO_METADATA_SERVICE
         section = store.section["aws"] = {"endpoint_url": server.url, "attempts": 1}
         assert "set backup.aws.ca_file" in store.back_up(status=2)
         section["ca_file"] = str(store.key)
@@ -176,5 +183,6 @@ def test_private_authority_and_demanded_encryption_are_settings(store, tmp_path,
     ],
 )
 def test_config_check_names_wrong_settings(store, section, status, message):
-    store.url, store.section = "s3://offsite/store", {"aws": section}
+    store.url = "s3://offsite/store"
+    store.section = {"aws": section}
     assert message in store.run("config", "check", status=status)

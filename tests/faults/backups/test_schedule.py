@@ -61,7 +61,8 @@ def test_server_backs_up_each_change_and_shows_it(store):
     with backing_up(store, buckets=["new"]) as server:
         server.s3.put_object(Bucket="new", Key="k", Body=BODY)
         wait_for_backup(server)
-        document, text = status(server), status_command(server).stdout
+        document = status(server)
+        text = status_command(server).stdout
         metrics = httpx.get(f"{server.url}/_bleepstore/metrics", trust_env=False).text
     target = document["protection"]["target"]
     assert (target["url"], target["failure"], document["problems"]) == (store.url, None, [])
@@ -76,7 +77,8 @@ def test_server_backs_up_each_change_and_shows_it(store):
 @pytest.mark.full
 def test_idle_store_needs_no_process_until_the_target_is_due_for_a_look(store):
     with backing_up(store) as server:
-        run, seq = wait_for_backup(server), seq_of(server)
+        run = wait_for_backup(server)
+        seq = seq_of(server)
         first = target_of(server)["newest"]
         wait_for(lambda: target_of(server)["newest"]["current_at"] > first["current_at"])
         store.target.rename(store.folder / "unmounted")

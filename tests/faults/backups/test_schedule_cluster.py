@@ -59,7 +59,8 @@ def test_folder_that_each_node_has_for_itself_is_a_problem(tmp_path):
 
 
 def test_node_of_release_0_4_shows_backups_and_failures(tmp_path):
-    store, code = SavedStore(tmp_path / "store"), environment_of("bc53116", tmp_path / "code")
+    store = SavedStore(tmp_path / "store")
+    code = environment_of("bc53116", tmp_path / "code")
     objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(6)}
     with running(tmp_path, None, codes=[code] * 3) as nodes:
         *new, old = sorted(

@@ -36,7 +36,8 @@ def test_refused_encryption_names_status_and_code(store):
 
 def test_refused_connection_hides_the_shared_access_signature(store):
     with faulty_http.closed_port() as port:
-        store.url, store.environ = "az://container", {"AZURE_STORAGE_SAS_TOKEN": "sv=2024-01-01&sig=hush"}
+        store.url = "az://container"
+        store.environ = {"AZURE_STORAGE_SAS_TOKEN": "sv=2024-01-01&sig=hush"}
         store.section = {"azure": {"attempts": 1, "endpoint": f"http://127.0.0.1:{port}/account"}}
         message = store.back_up(status=2)
     assert str(port) in message

@@ -105,7 +105,8 @@ def test_reading_commands_and_an_unchanged_run_only_read(service, store):
 def test_user_who_may_only_read_restores(store, tmp_path):
     server = ServerProcess(tmp_path / "offsite", buckets=[BUCKET]).start()
     try:
-        store.url, store.environ = f"s3://{BUCKET}/store", NO_METADATA_SERVICE
+        store.url = f"s3://{BUCKET}/store"
+        store.environ = NO_METADATA_SERVICE
 
         def as_user(name, *actions):
             server.iam.create_user(UserName=name)
@@ -129,7 +130,8 @@ def test_user_who_may_only_read_restores(store, tmp_path):
 def test_lost_response_to_each_write_does_not_fail_the_run(service, store):
     with before(service.endpoint, "", service.forward) as proxy:
         service.receive(store).environ = service.access(proxy.endpoint)
-        written, take = set(), proxy.take
+        written = set()
+        take = proxy.take
         names = ("owner/store", "blobs/", "bases/", "points/")
 
         def lose_first_response(request):
@@ -149,7 +151,8 @@ def test_lost_response_to_each_write_does_not_fail_the_run(service, store):
 @each_service
 def test_upload_may_stall_for_longer_than_that_of_a_gateway(service, store):
     with faulty_http.faulty(service.endpoint) as proxy:
-        service.receive(store).environ, store.section = service.access(proxy.endpoint), IMPATIENT
+        service.receive(store).environ = service.access(proxy.endpoint)
+        store.section = IMPATIENT
         proxy.arm(faulty_http.after(lambda: time.sleep(6)), method="POST" if service.kind == "gcp" else "PUT")
         store.back_up()
 
@@ -182,7 +185,8 @@ def test_bucket_with_versions_and_a_default_retention_is_a_target(service, store
     )
     large = {"photos/film": content(9 * MIB)}
     with faulty_http.faulty(service.endpoint) as proxy:
-        store.url, store.environ = "s3://locked", service.access(proxy.endpoint)
+        store.url = "s3://locked"
+        store.environ = service.access(proxy.endpoint)
         store.back_up()
         store.put(large)
         store.back_up()

@@ -108,7 +108,8 @@ def test_deletes_in_a_trial_do_not_reach_the_replica(new_server, kind):
 
 
 def test_commands_that_are_printed_for_a_trial_do_not_reach_its_original(new_server):
-    original, trial = new_server("original").start(), new_server("trial")
+    original = new_server("original").start()
+    trial = new_server("trial")
     bucket = original.bucket("a", versions=True)
     ask(original, "user", "add", "alice", status=0)
     original.s3.delete_object(Bucket=bucket, Key="a")
@@ -122,18 +123,21 @@ def test_commands_that_are_printed_for_a_trial_do_not_reach_its_original(new_ser
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tmp_path, kind):
-    share, names = tmp_path / "share", [f"{number:02}" for number in range(20)]
+    share = tmp_path / "share"
+    names = [f"{number:02}" for number in range(20)]
     for name in names:
         write(share / "docs" / name)
     storage = {"backend": "files", "files": {"path": str(share)}}
     original = new_server("original", storage=storage, lifecycle={"paused": True}).start()
-    trial, real = new_server("trial", storage=storage), new_server("real", storage=storage)
+    trial = new_server("trial", storage=storage)
+    real = new_server("real", storage=storage)
     wait_for(lambda: original.s3.list_buckets()["Buckets"] and original.keys("docs") == names)
     expire_all(original, "docs")
     upload = {"Bucket": "docs", "Key": "big"}
     upload["UploadId"] = original.s3.create_multipart_upload(**upload)["UploadId"]
     original.s3.upload_part(**upload, PartNumber=1, Body=b"part")
-    backup, before = back_up(original, kind), state_of(share)
+    backup = back_up(original, kind)
+    before = state_of(share)
 
     trial.run("restore", then=[*backup, "--trial"])
     assert "rules remove the real files" not in started_trial(trial).log_tail()
@@ -194,7 +198,8 @@ def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
 
 
 def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
-    consumer, place = Consumer(), tmp_path / "target"
+    consumer = Consumer()
+    place = tmp_path / "target"
     request.addfinalizer(consumer.close)
     place.mkdir()
     sections = {"notifications": {"targets": {"hook": {"type": "webhook", "url": consumer.url}}}}
@@ -227,7 +232,8 @@ def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
 
 
 def test_trial_refuses_a_cluster_and_the_objects_of_its_original(new_server, tmp_path):
-    original, trial = new_server("original"), new_server("trial")
+    original = new_server("original")
+    trial = new_server("trial")
     bucket = original.start().bucket()
     original.s3.put_object(Bucket=bucket, Key="large", Body=bytes(100_000))
     backup = back_up(original, "folder")

@@ -97,7 +97,8 @@ class ThirdParty:
 
 def test_trial_runs_no_work_of_third_parties(store, trial):
     async def calls(directory):
-        plugins, plugin = discover(()), ThirdParty()
+        plugins = discover(())
+        plugin = ThirdParty()
         plugins.manager.register(plugin, "third")
         async with create_app(Settings(), plugins, data=directory).lifespan():
             return plugin.calls

@@ -8,7 +8,8 @@ pytestmark = pytest.mark.full
 def test_options_may_stand_between_the_arguments(aging):
     aging.back_up()
     aging.later(1)
-    new, key = aging.folder / "new data", ("--key-file", aging.key)
+    new = aging.folder / "new data"
+    key = ("--key-file", aging.key)
     assert "from backup 1 " in aging.command("restore", new, *key, "--number", 1, aging.url)[0]
     assert (new / "metadata.db").exists()
     aging.command("backups", "remove", aging.url, *key, "--yes", 1)

@@ -21,7 +21,8 @@ class DiskStore:
     """It has the object ``photos/KEY`` on the disk ``disks[KEY]``, for the keys a (root_dir), b and c."""
 
     def __init__(self, folder: Path, **options) -> None:
-        self.folder, self.backup = folder, folder / "backup"
+        self.folder = folder
+        self.backup = folder / "backup"
         self.server = ServerProcess(folder / "server", **options).start()
         self.root = root_of(self.server)
         self.data = self.root.parent

@@ -62,11 +62,13 @@ def test_backup_to_a_full_disk_is_a_problem(usb, server):
 
 @pytest.mark.full
 def test_full_disk_has_no_room_for_a_state_and_its_error_names_the_states(usb, server):
-    client, filler = server.client(), usb.folder / "lost+found" / "filler"
+    client = server.client()
+    filler = usb.folder / "lost+found" / "filler"
     client.put_object(Bucket="bucket", Key="old", Body=os.urandom(25 * MB))
     run("backup", server.data, usb.folder)
     client.delete_object(Bucket="bucket", Key="old")
-    disk, size = os.statvfs(usb.folder), (usb.folder / "metadata.db").stat().st_size
+    disk = os.statvfs(usb.folder)
+    size = (usb.folder / "metadata.db").stat().st_size
     # The rest is enough for the new database, but not for the folders of a state.
     filler.write_bytes(bytes(disk.f_bavail * disk.f_frsize - size - 150 * disk.f_frsize))
     assert "has too little free space to keep its previous state" in run(

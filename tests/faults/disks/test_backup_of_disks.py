@@ -76,7 +76,8 @@ def test_backup_links_the_files_of_all_disks_and_release_0_3_restores_it(store, 
 
 
 def test_backup_copies_a_file_with_its_label_while_it_moves(store):
-    source, target = store.file("b", store.disks["b"]), store.file("b", store.root)
+    source = store.file("b", store.disks["b"])
+    target = store.file("b", store.root)
     prelude = NO_LINKS + MOVE_DURING_COPY.format(source=str(source), target=str(target))
     store.run("backup", store.backup, "--verify", prelude=prelude)
     copy = store.file("b", store.backup / "objects")
@@ -112,7 +113,8 @@ def test_backup_and_scrub_find_all_files_during_a_drain(store):
 
 def test_backup_that_needs_a_missing_disk_fails_and_leaves_the_earlier_one(store):
     store.run("backup", store.backup)
-    before, noted = tree(store.backup), (store.root / "backed-up").stat().st_mtime_ns
+    before = tree(store.backup)
+    noted = (store.root / "backed-up").stat().st_mtime_ns
     store.put("new", store.disks["b"])
     assert store.ask("DELETE", "/photos/a").status == 204
     with unmounted(store.disks["b"]):
@@ -135,7 +137,8 @@ def test_backup_ends_while_a_disk_hangs(store):
 
 
 def test_backup_takes_the_intact_one_of_two_copies(store):
-    good, bad = store.file("a", store.disks["c"]), store.file("a", store.root)
+    good = store.file("a", store.disks["c"])
+    bad = store.file("a", store.root)
     shutil.copy(bad, good)
     damage(bad)
     store.run("backup", store.backup, "--verify")
@@ -152,7 +155,8 @@ def test_backup_among_the_files_of_a_disk_is_refused(store, key):
 @pytest.mark.full
 def test_interrupted_restore_with_disks_continues_with_the_same_command(store, tmp_path):
     store.run("backup", store.backup)
-    data, disks = tmp_path / "new" / "data", [tmp_path / "one", tmp_path / "two"]
+    data = tmp_path / "new" / "data"
+    disks = [tmp_path / "one", tmp_path / "two"]
     line = ["restore", data, store.backup, "--disk", disks[0], "--disk", disks[1], "--verify"]
     assert "does not exist" in run(*line, code=2)
     assert not data.exists()

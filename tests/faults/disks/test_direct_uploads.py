@@ -42,7 +42,8 @@ def directly(counters):
 
 
 def put_with_trailer(server, key, checksum):
-    account, payload = server.accounts[0], "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+    account = server.accounts[0]
+    payload = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
     headers = {
         "Host": f"127.0.0.1:{server.port}",
         "x-amz-decoded-content-length": str(len(DATA)),
@@ -56,7 +57,8 @@ def put_with_trailer(server, key, checksum):
 
 @pytest.mark.parametrize("mode", ["plain", "s3", "customer"])
 def test_object_and_parts_are_written_directly(server, counters, mode):
-    at, parts = {"Bucket": "files", "Key": mode}, []
+    at = {"Bucket": "files", "Key": mode}
+    parts = []
     with directly(counters):
         server.s3.put_object(**at, Body=DATA, **MODES[mode])
     assert server.read("files", mode, **to_read(mode)) == DATA

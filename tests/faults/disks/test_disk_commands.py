@@ -78,7 +78,8 @@ def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
 
 @pytest.mark.full
 def test_add_of_swapped_disk_names_its_own_path(server):
-    second, third = added(server, "second"), added(server, "third")
+    second = added(server, "second")
+    third = added(server, "third")
     second.rename(second.with_name("away"))
     third.rename(second)
     assert f"mount this one at {third}" in disks(server, "add", second, code=2).stderr
@@ -123,7 +124,9 @@ def test_commands_refuse_a_gateway_and_a_missing_store(tmp_path):
 
 
 def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(server, tmp_path):
-    second, s3, odd = added(server, "second"), client(server), "a\x1b[2J\nb"
+    second = added(server, "second")
+    s3 = client(server)
+    odd = "a\x1b[2J\nb"
     s3.create_bucket(Bucket="photos")
     s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
     with writing_to(second, root_of(server)):
@@ -185,7 +188,9 @@ def test_forget_records_the_cause_and_the_search_for_lost_files_keeps_it(server)
 
 
 def test_forget_with_another_missing_disk_needs_both_if_objects_are_lost(server):
-    second, third, s3 = added(server, "second"), added(server, "third"), client(server)
+    second = added(server, "second")
+    third = added(server, "third")
+    s3 = client(server)
     s3.create_bucket(Bucket="photos")
     with writing_to(third, second, root_of(server)):
         s3.put_object(Bucket="photos", Key="a", Body=content("a"))
@@ -198,7 +203,9 @@ def test_forget_with_another_missing_disk_needs_both_if_objects_are_lost(server)
 
 @pytest.mark.full
 def test_forget_of_drained_disks_asks_nothing_and_clears_the_mark(server, tmp_path):
-    second, third, root = added(server, "second"), added(server, "third"), root_of(server)
+    second = added(server, "second")
+    third = added(server, "third")
+    root = root_of(server)
     first, *further = read_list(root)
     write_list(root, [first, *(replace(disk, state="drained") for disk in further)])
     lose(third)
@@ -238,7 +245,8 @@ def fill(path):
 @pytest.mark.full
 @pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
 def test_add_works_while_the_first_disk_has_no_free_block(loop_disk, tmp_path, is_running):
-    first, second = loop_disk("data", 64 * MB), loop_disk("second", 200 * MB)
+    first = loop_disk("data", 64 * MB)
+    second = loop_disk("second", 200 * MB)
     server = ServerProcess(tmp_path).start()
     try:
         with contextlib.closing(client(server)) as s3:
@@ -256,7 +264,8 @@ def test_add_works_while_the_first_disk_has_no_free_block(loop_disk, tmp_path, i
 
 
 def test_add_refuses_read_only_disk_and_bind_mount_of_a_listed_disk(loop_disk, server, tmp_path):
-    disk, bound = loop_disk("second", 16 * MB).folder, tmp_path / "bound"
+    disk = loop_disk("second", 16 * MB).folder
+    bound = tmp_path / "bound"
     subprocess.run(["mount", "-o", "remount,ro", disk], check=True)
     assert "read-only file system" in disks(server, "add", disk, code=2).stderr
     subprocess.run(["mount", "-o", "remount,rw", disk], check=True)
@@ -298,7 +307,8 @@ def test_forget_on_a_node_lists_only_what_no_node_has_and_list_needs_no_quorum(t
     with running(tmp_path, None) as nodes, contextlib.closing(client(nodes[0])) as s3:
         node, *others = nodes
         wait_until_green(node)
-        second, dead = added(node, "second"), added(node, "dead")
+        second = added(node, "second")
+        dead = added(node, "dead")
         s3.create_bucket(Bucket="photos")
         with writing_to(dead, second, root_of(node)):
             s3.put_object(Bucket="photos", Key="gone", Body=content("gone"))

@@ -71,7 +71,9 @@ def occupy(disk, leave):
 
 def kill_during_writes(node):
     """Returns the sizes of the objects that were acknowledged."""
-    s3, sizes, has_written = impatient_client(node), {}, threading.Event()
+    s3 = impatient_client(node)
+    sizes = {}
+    has_written = threading.Event()
 
     def write_until_killed(prefix):
         for key in (f"{prefix}-{number}" for number in itertools.count()):
@@ -153,7 +155,8 @@ def drain_root(node, disk):
     """Repair takes no notice of files that move between the disks of its node."""
     disk.mkdir()
     wait_until_green(node)
-    names, before = files_on(root_of(node)), len(node.log.read_text())
+    names = files_on(root_of(node))
+    before = len(node.log.read_text())
     add_disk(root_of(node), disk)
     run(node, "disks drain", root_of(node))
     assert files_on(disk) == names

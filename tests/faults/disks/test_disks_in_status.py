@@ -95,7 +95,8 @@ def validate(name, document):
 
 
 def user_with(server, action):
-    iam, name = connect(server.url, "iam", FIRST, attempts=20), action.replace(":", "-").replace("*", "all")
+    iam = connect(server.url, "iam", FIRST, attempts=20)
+    name = action.replace(":", "-").replace("*", "all")
     iam.create_user(UserName=name)
     policy = {"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": action, "Resource": "*"}}
     iam.put_user_policy(UserName=name, PolicyName="rights", PolicyDocument=json.dumps(policy))
@@ -214,7 +215,8 @@ def test_warning_for_the_first_disk_ends_by_following_its_remedies(loop_disk, tm
 
 @pytest.mark.full
 def test_damaged_or_removed_list_is_a_problem_until_it_is_rebuilt(server, tmp_path):
-    disk, path = added(server, tmp_path / "second"), root_of(server) / "disks.json"
+    disk = added(server, tmp_path / "second")
+    path = root_of(server) / "disks.json"
     assert status(server)["safe"]
     for spoil, fault in ((lambda: path.write_text("{"), "is damaged"), (path.unlink, "is missing")):
         spoil()

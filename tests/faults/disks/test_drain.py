@@ -210,7 +210,8 @@ def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, s
 
 @pytest.mark.full
 def test_adding_a_disk_to_a_full_store_moves_a_few_files_and_ends_the_507(loop_disk, tmp_path):
-    first, second = loop_disk("first", 80 * MB).folder, loop_disk("second", 200 * MB).folder
+    first = loop_disk("first", 80 * MB).folder
+    second = loop_disk("second", 200 * MB).folder
     server = ServerProcess(first).start()
     try:
         ask(server, "PUT", "/photos")

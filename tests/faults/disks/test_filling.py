@@ -47,8 +47,12 @@ class Store:
     """A server with two workers, and the digests of the objects that it has acknowledged."""
 
     def __init__(self, server, disks):
-        self.server, self.disks, self.digests = server, disks, {}
-        self.growing, self.spreads, self.refused = disks, [], []
+        self.server = server
+        self.disks = disks
+        self.digests = {}
+        self.growing = disks
+        self.spreads = []
+        self.refused = []
         self.s3 = boto3.session.Session().client(
             "s3",
             endpoint_url=server.url,
@@ -141,7 +145,8 @@ class Store:
 @pytest.fixture
 def start(loop_disk, counted, tmp_path):
     """Starts a server on new file systems of these sizes."""
-    servers, stores = [], []
+    servers = []
+    stores = []
 
     def start(*sizes):
         disks = [loop_disk(name, size) for name, size in zip(("data", "b", "c"), sizes, strict=False)]
@@ -189,7 +194,8 @@ def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(s
 def test_upload_continues_on_other_disk_when_another_program_takes_the_space(start, counters):
     before = counters.direct_writes()
     store = start(100 * MB, 600 * MB)
-    second, data = store.disks[1].folder, content("large", 5 * MB)
+    second = store.disks[1].folder
+    data = content("large", 5 * MB)
 
     def body():
         yield data[: 3 * MB]

@@ -76,7 +76,8 @@ def check_only_far_is_unavailable(server):
 @contextlib.contextmanager
 def hanging(folder):
     """The mark is a FIFO, so each open of it waits. At the end, the readers that wait get an empty file."""
-    mark, away = folder / "disk-id", folder / "away"
+    mark = folder / "disk-id"
+    away = folder / "away"
     mark.rename(away)
     os.mkfifo(mark)
     try:

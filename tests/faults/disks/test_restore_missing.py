@@ -54,7 +54,8 @@ def test_restore_missing_fixes_damage_and_lists_the_objects_that_the_backup_lack
     store.put("bad-copy", store.root)
     store.run("backup", store.backup)
     store.put("newer", store.root)
-    saved, good = store.backup / "objects", store.file("a", store.root).stat()
+    saved = store.backup / "objects"
+    good = store.file("a", store.root).stat()
     damage(store.file("c", store.disks["c"]))
     store.scrub("--quarantine")
     damage(store.file("b", store.disks["b"]))
@@ -93,7 +94,8 @@ def test_restore_missing_fixes_all_parts_of_a_recorded_object_and_other_damage_w
 
 
 def test_file_with_a_bad_sector_does_not_block_backups_and_is_restored(store):
-    file, other = store.file("b", store.disks["b"]), store.folder / "other"
+    file = store.file("b", store.disks["b"])
+    other = store.folder / "other"
     store.run("backup", store.backup)
     shutil.copy(file, store.folder / "copy").replace(file)  # the backup has a hard link
     prelude = BAD_SECTOR.format(inode=file.stat().st_ino)
@@ -185,10 +187,13 @@ def test_objects_that_were_rekeyed_after_the_backup_are_listed(store):
 
 
 def test_node_backs_up_without_its_disk_and_restores_only_files_that_no_node_has(tmp_path):
-    disk, backup = tmp_path / "second", tmp_path / "backup"
+    disk = tmp_path / "second"
+    backup = tmp_path / "backup"
     disk.mkdir()
     with running(tmp_path, None, storage={"replicas": 3, "sync": 3}) as nodes:
-        s3, data, config = client(nodes[0]), nodes[0].directory / "data", ("--config", nodes[0].configure())
+        s3 = client(nodes[0])
+        data = nodes[0].directory / "data"
+        config = ("--config", nodes[0].configure())
         s3.create_bucket(Bucket="photos")
         s3.put_object(Bucket="photos", Key="lost", Body=content("lost"))
         (lost,) = files_on(data / "objects")

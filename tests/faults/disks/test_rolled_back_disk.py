@@ -141,7 +141,8 @@ def test_rollback_of_the_database_is_a_loss_and_salvage_finds_the_newer_files(st
 
 @pytest.mark.full
 def test_rollback_of_a_root_dir_apart_from_the_database_is_noticed_and_restored(tmp_path):
-    disk, server = tmp_path / "disk", ServerProcess(tmp_path / "server")
+    disk = tmp_path / "disk"
+    server = ServerProcess(tmp_path / "server")
     disk.mkdir()
     data = server.directory / "data"
     data.mkdir(parents=True, exist_ok=True)

@@ -38,7 +38,8 @@ def test_salvage_refuses_new_disks_that_belong_to_the_old_store(store, tmp_path)
 
 
 def test_salvage_of_a_full_disk_links_its_files_into_a_new_disk(loop_disk, tmp_path):
-    old, small = loop_disk("second", 40_000_000).folder, loop_disk("small", 24_000_000).folder
+    old = loop_disk("second", 40_000_000).folder
+    small = loop_disk("small", 24_000_000).folder
     store = DiskStore(tmp_path)
     try:
         store.fill()
@@ -46,7 +47,8 @@ def test_salvage_of_a_full_disk_links_its_files_into_a_new_disk(loop_disk, tmp_p
         store.move(store.blob("large"), old)
     finally:
         store.server.kill()
-    before, new = store.files(), small / "new" / "data"
+    before = store.files()
+    new = small / "new" / "data"
     assert "--new-disk" in store.run("salvage", new, code=2)
     (old / "salvaged").mkdir()
     store.run("salvage", new, "--new-disk", old / "salvaged")

@@ -31,7 +31,8 @@ scrubbing.fault_of_copy = move_and_check
 
 @pytest.mark.ci
 def test_scrub_finds_faults_on_each_disk_and_moves_files_within_their_disk(store):
-    second, third = store.disks["b"], store.disks["c"]
+    second = store.disks["b"]
+    third = store.disks["c"]
     damage(store.file("b", second))
     store.file("c", third).unlink()
     strangers = [disk / "blobs" / "00" / "notes.txt" for disk in (store.root, third)]
@@ -96,7 +97,8 @@ def test_scrub_removes_one_of_two_intact_copies_unless_files_are_being_moved(sto
 async def test_background_scrub_reports_a_missing_disk_once_and_records_no_round(
     tmp_path, monkeypatch, caplog
 ):
-    app, disk = create_app(Settings(), data=tmp_path / "data"), tmp_path / "second"
+    app = create_app(Settings(), data=tmp_path / "data")
+    disk = tmp_path / "second"
     disk.mkdir()
     await app.start()
     try:

@@ -121,6 +121,7 @@ def test_configured_key_file_is_reported_only_if_it_is_old_and_the_store_is_new(
     run("key", "create", key := server.directory / "root.key")
     if is_old:
         os.utime(key, (0, 0))
-    server.settings, server.workers = {"encryption": {"root_key_file": str(key)}}, 2
+    server.settings = {"encryption": {"root_key_file": str(key)}}
+    server.workers = 2
     assert len(server.start().log_lines(WARNING)) == is_old
     assert not server.restart().log_lines(WARNING)

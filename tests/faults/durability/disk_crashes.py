@@ -108,7 +108,8 @@ def record(folder: Path, *, workers: int, commands: int, seed: str, prelude: str
     """The work of a server while the operator runs this many commands."""
     root = folder / "server"
     root.mkdir(parents=True)
-    log, model = DiskLog(folder, root), Model()
+    log = DiskLog(folder, root)
+    model = Model()
     warm = Warm(log.environment, SHORT_LOG + prelude)
     server = ServerProcess(root, warm=warm, workers=workers, settings=SETTINGS)
     operator = DiskOperator(root, warm, seed, folder / "commands.log")
@@ -158,7 +159,8 @@ def critical_moments(recording: Recording) -> list[int]:
 
 def cuts(recording: Recording, number: int, seed: str) -> Iterator[Cut]:
     """Cuts in order. Half of them are at critical moments, and the others shortly before or after one."""
-    chance, critical = random.Random(seed), critical_moments(recording)
+    chance = random.Random(seed)
+    critical = critical_moments(recording)
     changes = [at for at in critical if recording.entries[at - 1].kind is Kind.RENAME]
     points = [
         chance.choice(changes if n % 4 < 1 + n % 2 else critical) + n % 2 * chance.randint(-8, 40)
@@ -174,7 +176,9 @@ def check_cuts(recording: Recording, warm: Warm, cuts: Iterable[Cut]) -> int:
 
     The states replace the recorded folder, because the list of disks has absolute paths.
     """
-    disk, at, count = Disk(), 0, 0
+    disk = Disk()
+    at = 0
+    count = 0
     for cut in cuts:
         disk.play(recording.entries[at : cut.at])
         at = cut.at

@@ -77,7 +77,8 @@ class DiskOperator:
         """End the command. Raises Violation if it has failed."""
         if self._process is None:
             return
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         process.kill()
         if (status := process.wait()) > 0:
             raise Violation(f"`disks {self._unfinished[0]}` ended with {status}: {self._log.read_text()}")

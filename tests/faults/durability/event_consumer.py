@@ -72,7 +72,8 @@ class Writer:
     """Writes objects: most with keys of their own, some again and again with one key, some that must fail."""
 
     def __init__(self, name: str, per_second: float, seed: str) -> None:
-        self._name, self._pause = name, 1 / per_second
+        self._name = name
+        self._pause = 1 / per_second
         self._random = random.Random(f"{seed} {name}")
         self.count = 0
         """Writes that were begun."""
@@ -95,7 +96,8 @@ class Writer:
                 ended.wait(max(0, following - time.monotonic()))
 
     def _write(self, client: S3Client) -> None:
-        chance, body = self._random.random(), f"{self._name} {self.count}".encode()
+        chance = self._random.random()
+        body = f"{self._name} {self.count}".encode()
         if chance < 0.1:
             key = f"{self._name}-refused-{self.count}"
             self.refused.add(key)

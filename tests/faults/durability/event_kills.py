@@ -48,7 +48,8 @@ def run(
     directory: Path, *, kills: int, rate: float, seed: str, workers: int = 1, life: float = 1.0
 ) -> Report:
     """``life``: seconds until the next kill, at most. Raises Violation."""
-    consumer, chance = Consumer(), random.Random(seed)
+    consumer = Consumer()
+    chance = random.Random(seed)
     settings = {"notifications": {"targets": {"jobs": {"type": "webhook", "url": consumer.url}}}}
     server = ServerProcess(directory, workers=workers, settings=settings)
     writers = [Writer(f"w{n}", rate / WRITERS, seed) for n in range(WRITERS)]
@@ -61,7 +62,8 @@ def run(
             with ThreadPoolExecutor(WRITERS) as pool:
                 running = [pool.submit(writer.run, server.port, ended) for writer in writers]
                 planned = chance.uniform(0.05, life)
-                writes, latest = sum(one.count for one in writers) + planned * rate, time.monotonic() + 20
+                writes = sum(one.count for one in writers) + planned * rate
+                latest = time.monotonic() + 20
                 ended.wait(planned)
                 while sum(one.count for one in writers) < writes and time.monotonic() < latest:
                     ended.wait(0.002)
@@ -114,7 +116,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     print(f"seed {options.seed}", flush=True)
     for workers in options.workers:
         with tempfile.TemporaryDirectory(prefix="bleepstore-events-") as folder:
-            began, seed = time.monotonic(), f"{options.seed} {workers}"
+            began = time.monotonic()
+            seed = f"{options.seed} {workers}"
             report = run(Path(folder), kills=options.kills, rate=options.rate, seed=seed, workers=workers)
             seconds = time.monotonic() - began
             print(f"workers={workers}: {options.kills} kills, {report}, {seconds:.0f} s", flush=True)

@@ -90,7 +90,8 @@ def kill_at_each_step(
             countdown.unlink()
             if is_acknowledged:
                 allowed = [step.result]
-                server.environ, server.settings = {}, {**server.settings, "upkeep": {"interval": 1}}
+                server.environ = {}
+                server.settings = {**server.settings, "upkeep": {"interval": 1}}
             check_files(share_of(server) / bucket, allowed)
             if is_acknowledged:
                 break
@@ -160,10 +161,12 @@ def _states(
     entries: Sequence[Entry], cuts: Iterable[tuple[int, Luck]], folder: Path
 ) -> Iterator[tuple[Path, set[str]]]:
     """Yield what each cut leaves, and the replies before it. After an error, its folder stays."""
-    disk, played = Disk(), 0
+    disk = Disk()
+    played = 0
     for at, luck in cuts:
         disk.play(entries[played:at])
-        played, root = at, folder / f"{type(luck).__name__}-after-{at}"
+        played = at
+        root = folder / f"{type(luck).__name__}-after-{at}"
         disk.cut(root, luck)
         yield root, disk.replied
         shutil.rmtree(root)

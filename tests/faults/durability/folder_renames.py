@@ -55,7 +55,8 @@ def kill_rename_at_each_step(
     directory: Path, name: str, *, workers: int = 1, first: int = 0, every: int = 1
 ) -> int:
     """Returns the number of kills. Raises Violation."""
-    case, countdown = RENAMES[name], directory / "countdown"
+    case = RENAMES[name]
+    countdown = directory / "countdown"
     environ = {"COUNTDOWN": str(countdown)}
     server = folder_server(directory, workers=workers, prelude=COUNTDOWN + case.prelude, environ=environ)
     headers = {"x-amz-rename-source": case.source, "x-amz-client-token": "token"}

@@ -15,7 +15,8 @@ from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import Answer, S3Client
 
 DRAFTS = ".bleepstore-tmp"
-OLD, NEW = random.Random(1).randbytes(9000), random.Random(2).randbytes(9000)
+OLD = random.Random(1).randbytes(9000)
+NEW = random.Random(2).randbytes(9000)
 """They have one size, so that only a comparison of the bytes tells them apart."""
 COMPLETE = (
     "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"
@@ -125,13 +126,15 @@ def _has_part(folder: Path) -> bool:
 def check_server(client: S3Client, folder: Path, allowed: Sequence[State], *, has_attributes: bool) -> None:
     """The server shows exactly the files, and can complete an acknowledged part. Raises Violation."""
     check_files(folder, allowed)
-    bucket, files = folder.name, files_of(folder)
+    bucket = folder.name
+    files = files_of(folder)
     listings: list[object] = [_sizes(files or {})]
     if any(state.files is None for state in allowed):  # the folder may be there without the bucket
         listings.append(None)
     wait_for(lambda: _listing(client, bucket) in listings, f"the rows of {bucket}")
     for key, body in (files or {}).items():
-        answer, digest = client.ask("GET", f"/{bucket}/{key}"), hashlib.md5(body).hexdigest()
+        answer = client.ask("GET", f"/{bucket}/{key}")
+        digest = hashlib.md5(body).hexdigest()
         if answer.body != body or (answer.etag != digest and not answer.etag.endswith("-1")):
             raise Violation(f"{bucket}/{key} differs from its file: {answer.status} {answer.headers}")
         if has_attributes and answer.etag == digest and answer.headers.get("x-amz-meta-md5") != digest:

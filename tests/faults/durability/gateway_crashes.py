@@ -118,11 +118,13 @@ class GatewayCrashes(Crashes):
         """The next request for a key whose last write is doubtful. Raises Violation."""
         way = self._random.choice(("PUT", "DELETE", "GET"))
         if way == "GET":
-            found, possible = read_or_none(client, key), self._model.possible(("object", key))
+            found = read_or_none(client, key)
+            possible = self._model.possible(("object", key))
             if found not in possible:
                 raise Violation(f"{key} is {found} after a crash, and may be {possible}")
             return
-        body, note = self._random.randbytes(self._random.choice(SIZES)), str(self._random.random())
+        body = self._random.randbytes(self._random.choice(SIZES))
+        note = str(self._random.random())
         new = object_of(body, note) if way == "PUT" else None
         write = self._model.ask({("object", key): new})
         sent = (body, {"x-amz-meta-note": note}) if way == "PUT" else (b"", {})
@@ -153,7 +155,8 @@ class GatewayCrashes(Crashes):
                 self._model.acknowledge(write, answer)
         self._kill()
         # Alone: nothing is too young to be given up, not even what another worker begins.
-        self._server.prelude, workers = IMPATIENT[self._backend], self._server.workers
+        self._server.prelude = IMPATIENT[self._backend]
+        workers = self._server.workers
         self._server.workers = 1
         super()._start()
         left = ""
@@ -169,7 +172,8 @@ class GatewayCrashes(Crashes):
             raise Violation(left) from None
         self._check_accounted()
         self._kill()
-        self._server.prelude, self._server.workers = "", workers
+        self._server.prelude = ""
+        self._server.workers = workers
         super()._start()
 
 

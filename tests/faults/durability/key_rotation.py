@@ -81,7 +81,8 @@ def unwrapped_keys(root: Path) -> int:
 
 def record(folder: Path, faults: Mapping[str, str] | None = None) -> Rotation:
     """``faults``: preludes of commands, by the name of their step."""
-    root, faults = folder / "server", faults or {}
+    root = folder / "server"
+    faults = faults or {}
     root.mkdir(parents=True)
     log = DiskLog(folder, root)
     warm = Warm(log.environment, SHORT_LOG + SMALL_PARTS + SMALL_BLOBS)
@@ -143,10 +144,13 @@ def cuts(rotation: Rotation, per_step: int, seed: str) -> Iterator[Cut]:
 
 def check_cuts(rotation: Rotation, folder: Path, cuts: Iterable[Cut]) -> int:
     """Start a server on the state after each cut. Returns the number of cuts."""
-    disk, at, count = Disk(), 0, 0
+    disk = Disk()
+    at = 0
+    count = 0
     for cut in cuts:
         disk.play(rotation.entries[at : cut.at])
-        at, root = cut.at, folder / f"cut-{count}"
+        at = cut.at
+        root = folder / f"cut-{count}"
         disk.cut(root, cut.luck)
         keys = (root / KEY_FILE).read_text() if (root / KEY_FILE).exists() else rotation.first_key
         write_keys(root, keys.partition("\n")[0] if at >= rotation.steps["rotate"].stop else keys)

@@ -77,7 +77,8 @@ class KillPoints(Faults):
         return point is Point.NOTED or self._is_of_an_object(request)
 
     def _is_of_an_object(self, request: Request) -> bool:
-        query, target = request.query, unquote(request.target)
+        query = request.query
+        target = unquote(request.target)
         if (
             "partNumber" in query
             or "uploads" in query

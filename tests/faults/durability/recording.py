@@ -121,7 +121,9 @@ def cuts_at_later_replies(recording: Recording) -> Iterator[Cut]:
 
 def check_cuts(recording: Recording, warm: Warm, folder: Path, cuts: Iterable[Cut]) -> int:
     """Start a server on each of these states, and look; returns their number. Raises Violation."""
-    disk, at, count = Disk(), 0, 0
+    disk = Disk()
+    at = 0
+    count = 0
     for cut in cuts:
         disk.play(recording.entries[at : cut.at])
         at = cut.at

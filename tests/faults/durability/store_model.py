@@ -92,7 +92,8 @@ class Model:
     def acknowledge(self, write: Write, answer: Answer) -> None:
         """It has happened."""
         with self._lock:
-            write.acknowledged, write.request_id = next(self._clock), answer.request_id
+            write.acknowledged = next(self._clock)
+            write.request_id = answer.request_id
             self.replaced.difference_update(write.changes)
 
     def refuse(self, write: Write) -> None:
@@ -135,7 +136,8 @@ class Model:
     def check(self, found: Mapping[Item, Hashable]) -> None:
         """Compare with what a survey found. Raises Violation."""
         for item in self.writes.keys() | found.keys():
-            value, possible = found.get(item), self.possible(item)
+            value = found.get(item)
+            possible = self.possible(item)
             if value not in possible and not (item[0] == "upload" and item[1] in self.unnamed):
                 raise Violation(f"{item} is {value}, and may be {possible}")
         for write in {write for writes in self.writes.values() for write in writes}:
@@ -185,11 +187,13 @@ def survey(client: S3Client) -> dict[Item, Hashable]:
         found["object", key] = read(client, key)
     listed = _whole(client.ask("GET", f"/{BUCKET}?uploads"))
     for upload in ET.fromstring(listed.body).iter(f"{_XML}Upload"):
-        key, id_ = upload.findtext(f"{_XML}Key", ""), upload.findtext(f"{_XML}UploadId", "")
+        key = upload.findtext(f"{_XML}Key", "")
+        id_ = upload.findtext(f"{_XML}UploadId", "")
         found["upload", key, id_] = "open"
         parts = _whole(client.ask("GET", f"/{BUCKET}/{quote(key)}?uploadId={id_}"))
         for part in ET.fromstring(parts.body).iter(f"{_XML}Part"):
-            number, etag = part.findtext(f"{_XML}PartNumber", ""), part.findtext(f"{_XML}ETag", "")
+            number = part.findtext(f"{_XML}PartNumber", "")
+            etag = part.findtext(f"{_XML}ETag", "")
             found["part", key, id_, number] = etag.strip('"')
     return found
 
@@ -201,11 +205,13 @@ def check_versions(client: S3Client, model: Model) -> None:
     while True:
         listed = ET.fromstring(_whole(client.ask("GET", f"/{BUCKET}?versions{marker}")).body)
         for version in listed.iter(f"{_XML}Version"):
-            key, id_ = version.findtext(f"{_XML}Key", ""), version.findtext(f"{_XML}VersionId", "")
+            key = version.findtext(f"{_XML}Key", "")
+            id_ = version.findtext(f"{_XML}VersionId", "")
             there.setdefault(key, set()).add(read(client, key, id_))
         if listed.findtext(f"{_XML}IsTruncated") == "false":
             break
-        key, id_ = listed.findtext(f"{_XML}NextKeyMarker", ""), listed.findtext(f"{_XML}NextVersionIdMarker")
+        key = listed.findtext(f"{_XML}NextKeyMarker", "")
+        id_ = listed.findtext(f"{_XML}NextVersionIdMarker")
         marker = f"&key-marker={quote(key)}&version-id-marker={id_}"
     for item, writes in model.writes.items():
         for write in writes:

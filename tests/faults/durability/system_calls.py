@@ -25,7 +25,8 @@ _UNFINISHED = "<unfinished ...>"
 
 def traced(folder: Path, program: Path) -> tuple[Path, Path]:
     """A program that runs this one, and the log that it adds to."""
-    script, log = folder / "traced", folder / "system-calls.log"
+    script = folder / "traced"
+    log = folder / "system-calls.log"
     options = f"-D -f -A -qq -ttt -y -xx -s 99999999 -e signal=none -e trace={CALLS} -o {log}"
     script.write_text(f'#!/bin/sh\nexec {STRACE} {options} {program} "$@"\n')
     script.chmod(0o755)
@@ -34,12 +35,15 @@ def traced(folder: Path, program: Path) -> tuple[Path, Path]:
 
 def entries(log: Path, root: Path) -> Iterator[tuple[float, Entry]]:
     """All that happened below a folder, with its time in seconds since 1970; a reply is all that was sent."""
-    files, begun = _Files(f"{root}/"), dict[int, str]()
+    files = _Files(f"{root}/")
+    begun = dict[int, str]()
     with log.open() as lines:
         for line in lines:
             found = _LINE.match(line)
             assert found is not None, line[:200]
-            thread, at, text = int(found[1]), float(found[2]), found[3]
+            thread = int(found[1])
+            at = float(found[2])
+            text = found[3]
             is_sync = text.startswith(("fsync", "fdatasync"))
             if text.endswith(_UNFINISHED):
                 begun[thread] = text.removesuffix(_UNFINISHED)
@@ -87,7 +91,9 @@ class _Files:
             yield Entry(Kind.REPLY, 0, 0, "", "", b"".join(others), thread)
         if not at.startswith(self._root):
             return
-        at, inode, last = at.removeprefix(self._root), self._opened.get(number, 0), arguments.split(", ")[-1]
+        at = at.removeprefix(self._root)
+        inode = self._opened.get(number, 0)
+        last = arguments.split(", ")[-1]
         match name:
             case "openat":
                 yield from self._open(thread, at, arguments, result)
@@ -136,7 +142,8 @@ class _Files:
             self._inodes[path] = self._count
             yield Entry(Kind.CREATE, self._count, 0, path, "", b"", thread)
         if (inode := self._inodes.get(path)) is not None:
-            self._opened[number], self._offsets[number] = inode, 0
+            self._opened[number] = inode
+            self._offsets[number] = 0
             self._direct[number] = "O_DIRECT" in flags
             if "O_SYNC" in flags or "O_DSYNC" in flags:
                 self._synced.add(number)

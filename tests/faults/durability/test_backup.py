@@ -19,7 +19,8 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
-WRITERS, RATE = 4, 200
+WRITERS = 4
+RATE = 200
 KEYS = [str(number) for number in range(100)]
 CONFIG = Config(s3={"addressing_style": "path"}, max_pool_connections=WRITERS)
 
@@ -91,7 +92,8 @@ def test_backup_under_writes_is_restored_whole(tmp_path: Path) -> None:
     server = ServerProcess(tmp_path / "server", settings={"upkeep": {"interval": 1}}).start()
     s3 = client(server)
     s3.create_bucket(Bucket="kept")
-    writing, began = Writing(s3), time.monotonic()
+    writing = Writing(s3)
+    began = time.monotonic()
     with writing.running():
         writing.wait(lambda: min(writing.answered.values()) > 2)
         for _ in range(3):  # the later ones bring what is new

@@ -28,9 +28,12 @@ from tests.support.wire.s3_client import Answer, S3Client
 
 pytestmark = pytest.mark.system
 
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 SETTINGS = {"upkeep": {"interval": 1}, **LOW_DIRECT_SIZE}
-LARGE, MEDIUM, SMALL = 300 * KIB, 100 * KIB, 3000
+LARGE = 300 * KIB
+MEDIUM = 100 * KIB
+SMALL = 3000
 """Objects that are written past the page cache, to the page cache, and to the database."""
 FULL = (507, "InsufficientStorage")
 FAILED = (500, "InternalError")

@@ -32,6 +32,7 @@ def test_gateways_killed_between_upstream_and_metadata_agree_with_both_again(
 @pytest.mark.full
 @pytest.mark.parametrize("what", ["ROW_BEFORE_UPSTREAM", "REPLY_BEFORE_UPSTREAM", "INTENTS_FORGOTTEN"])
 def test_rounds_find_a_gateway_whose_steps_are_in_another_order(what: str, tmp_path: Path) -> None:
-    prelude, backend = getattr(broken_servers, what), "aws(bleepstore)"
+    prelude = getattr(broken_servers, what)
+    backend = "aws(bleepstore)"
     with pytest.raises(Violation):
         run(tmp_path / "gateway", workers=1, rounds=40, seed="tests", prelude=prelude, backend=backend)

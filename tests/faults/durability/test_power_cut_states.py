@@ -7,7 +7,8 @@ from pathlib import Path
 from tests.faults.durability.disk_log import Entry, Kind
 from tests.faults.durability.power_cut import Chance, Disk, KeepAll, KeepBytes, KeepNames, Luck
 
-FILE, FOLDER = 7, 8
+FILE = 7
+FOLDER = 8
 SECTOR = 4096
 
 
@@ -68,7 +69,8 @@ def test_names_and_bytes_are_kept_apart(tmp_path: Path) -> None:
 
 
 def test_by_chance_each_sector_and_name_and_size_is_old_or_new(tmp_path: Path) -> None:
-    old, new = b"a" * 2 * SECTOR, b"b" * 2 * SECTOR
+    old = b"a" * 2 * SECTOR
+    new = b"b" * 2 * SECTOR
     entries = [*NAMED, write(old), *synced("d/f", FILE), write(new), write(b"c", 2 * SECTOR)]
     entries.append(entry(Kind.RENAME, "d/f", other="d/g"))
     found = [left(tmp_path, entries, Chance(str(seed))) for seed in range(200)]

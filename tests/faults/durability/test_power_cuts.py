@@ -55,7 +55,8 @@ def test_the_log_has_everything_that_was_done(recording: Recording, states: Path
     disk = Disk()
     disk.play(recording.entries)
     disk.cut(states / "all", KeepAll())
-    names, there = contents(states / "all" / "data"), contents(recording.root / "data")
+    names = contents(states / "all" / "data")
+    there = contents(recording.root / "data")
     assert names == there
     assert filecmp.cmpfiles(states / "all/data", recording.root / "data", names, shallow=False) == (
         names,

@@ -307,7 +307,8 @@ def test_a_tree_of_a_thousand_files_is_synced_up_listed_and_synced_down(
         assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-2000:]
         return done.stdout
 
-    up, down = tmp_path / "up", tmp_path / "down"
+    up = tmp_path / "up"
+    down = tmp_path / "down"
     make_tree(up, 999)
     aws("mb", "s3://tree")
     aws("sync", "--only-show-errors", str(up), "s3://tree/root")

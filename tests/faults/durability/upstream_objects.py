@@ -102,7 +102,8 @@ def check_accounted(upstream: Upstream, data: Path, bucket: str) -> None:
 
     Nothing is being written, and no intent is left.
     """
-    held, named = upstream.listed(f"{bucket}/"), rows(data).objects
+    held = upstream.listed(f"{bucket}/")
+    named = rows(data).objects
     if strangers := held.keys() - named.keys():
         raise Violation(f"no row knows of {sorted(strangers)}")
     if missing := named.keys() - held.keys():

@@ -63,7 +63,8 @@ def put_in_each_style(client: S3Client, model: Model, direct_writes: Callable[[]
     """Put objects that no worker changes, and check with the counter that their size decides the path."""
     for number, style in enumerate(STYLES):
         for size in (DIRECT_SIZE - 9000, DIRECT_SIZE + 9000):
-            key, before = f"style-{number}/{size}", direct_writes()
+            key = f"style-{number}/{size}"
+            before = direct_writes()
             body = random.Random(key).randbytes(size)
             write = model.ask({("object", key): object_of(body, "")})
             answer = style.put(client, f"/{BUCKET}/{key}", body)
@@ -224,7 +225,8 @@ class Worker:
         self._ask(change, "PUT", f"/{key}", body, headers, expected=expected)
 
     def _copy(self) -> None:
-        source, key = self._random.choice([self._key(there=True), BASE]), self._key()
+        source = self._random.choice([self._key(there=True), BASE])
+        key = self._key()
         if source is None or key is None or source == key:
             return
         value = self._model.now(("object", source))
@@ -269,7 +271,8 @@ class Worker:
         key = self._key()
         if key is None or len(self._uploads) >= 3:
             return
-        answer, asked = None, self._model.moment()
+        answer = None
+        asked = self._model.moment()
         try:
             answer = self._ask({}, "POST", f"/{key}?uploads", b"", {"x-amz-meta-note": "upload"})
         finally:
@@ -286,7 +289,8 @@ class Worker:
         upload = self._upload()
         if upload is None:
             return
-        number, body = self._random.choice((1, 7, 7)), self._body()[0]
+        number = self._random.choice((1, 7, 7))
+        body = self._body()[0]
         if number == 1 and self._random.random() < 0.1:
             body = self._random.randbytes(PART)
         etag = hashlib.md5(body).hexdigest()
@@ -299,11 +303,13 @@ class Worker:
         if upload is None:
             return
         number = self._random.choice((1, 1, 7))
-        body, headers = base_body(), {"x-amz-copy-source": f"/{BUCKET}/{BASE}"}
+        body = base_body()
+        headers = {"x-amz-copy-source": f"/{BUCKET}/{BASE}"}
         if number == 7:
             start, end = sorted(self._random.sample(range(PART), 2))
             start = max(start, end - 100_000)
-            body, headers["x-amz-copy-source-range"] = body[start : end + 1], f"bytes={start}-{end}"
+            body = body[start : end + 1]
+            headers["x-amz-copy-source-range"] = f"bytes={start}-{end}"
         etag = hashlib.md5(body).hexdigest()
         upload.bodies[etag] = body
         target = f"/{upload.key}?partNumber={number}&uploadId={upload.id}"

@@ -18,7 +18,10 @@ class Simulation:
     """``at`` is the folder that behaves like the other file system."""
 
     def __init__(self, name: str, at: Path, warm: Warm, stack: contextlib.ExitStack, prelude: str) -> None:
-        self.at, self._warm, self._stack, self._prelude = at, warm, stack, prelude
+        self.at = at
+        self._warm = warm
+        self._stack = stack
+        self._prelude = prelude
         self.environ = {"FILE_SYSTEM": name, "FILE_SYSTEM_AT": str(at)}
 
     def server(self, folder: Path | None = None, **options) -> ServerProcess:

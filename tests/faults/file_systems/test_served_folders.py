@@ -143,7 +143,8 @@ def test_headers_stay_in_the_row_without_extended_attributes(mounts, share, serv
 
 def test_tokens_differ_and_changes_are_seen_with_dates_in_whole_seconds(mounts, share, serve):
     mounts.mount(share, *mounts.image("-I", "128"))
-    server, path = serve(buckets=[BUCKET]), share / BUCKET / "k"
+    server = serve(buckets=[BUCKET])
+    path = share / BUCKET / "k"
     dates = []
     for body in (b"1", b"2", b"3", b"4"):
         server.s3.put_object(Bucket=BUCKET, Key="k", Body=body)
@@ -158,7 +159,8 @@ def test_tokens_differ_and_changes_are_seen_with_dates_in_whole_seconds(mounts, 
 @pytest.mark.parametrize("kind", ["image", "bound"])
 @pytest.mark.parametrize("name", ["", BUCKET, f"{BUCKET}/m"])
 def test_unmounted_folder_keeps_its_rows_and_gets_no_files(mounts, share, serve, name, kind):
-    point, disk = share / name, getattr(mounts, kind)()
+    point = share / name
+    disk = getattr(mounts, kind)()
     mounts.mount(point, *disk)
     write(share / BUCKET / "m/theirs")
     server = serve()

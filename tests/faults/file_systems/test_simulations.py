@@ -196,7 +196,8 @@ def test_start_without_shared_mmap_names_a_remedy_that_works(simulate, tmp_path)
         server.arguments = ["serve", "--config", str(server.configure()), "--port", "0"]
         return server
 
-    first, second = fill(places("first").start()), places("second")
+    first = fill(places("first").start())
+    second = places("second")
     for _ in ("creates the backup", "updates it"):
         drive.run("backup", drive.at / "backup", "--config", first.configure())
     drive.run("restore", drive.at / "backup", "--config", second.configure())

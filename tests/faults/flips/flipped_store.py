@@ -18,7 +18,8 @@ from bleepstore.upkeep.cleanup import remove_garbage
 from tests.faults.flips.local_server import INLINE_LIMIT, LAST_DAY, ROOT, LocalServer, Request
 from tests.support.wire.sigv4_by_hand import Signer
 
-SMALL, LARGE = 40, INLINE_LIMIT + 100
+SMALL = 40
+LARGE = INLINE_LIMIT + 100
 SNAPSHOT = "monday"
 DENIERS = ("inline", "group", "managed", "boundary")
 """Each of these policies of the user denies one object."""
@@ -131,7 +132,8 @@ class FlippedStore:
 
     async def _upload(self, path: str, *sizes: int, completes: bool = True) -> None:
         upload = (await self._call("POST", f"{path}?uploads"))[0].findtext("{*}UploadId")
-        target, parts = f"{path}?uploadId={upload}", ""
+        target = f"{path}?uploadId={upload}"
+        parts = ""
         for number, size in enumerate(sizes, 1):
             _, reply = await self._call("PUT", f"{target}&partNumber={number}", self._chance.randbytes(size))
             parts += f"<Part><PartNumber>{number}</PartNumber><ETag>{reply['etag']}</ETag></Part>"
@@ -209,7 +211,9 @@ class FlippedStore:
         self.denied.append(Request("PUT", "/blocked/new", (*PUBLIC.items(),)))
 
     async def _user(self) -> None:
-        iam, user, group = self._server.client.iam, {"UserName": "narrow"}, {"GroupName": "staff"}
+        iam = self._server.client.iam
+        user = {"UserName": "narrow"}
+        group = {"GroupName": "staff"}
         texts = {name: policy("plain/*", f"plain/not-by-{name}") for name in DENIERS}
         arns = {}
         for name in ("managed", "boundary"):

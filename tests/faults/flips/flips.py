@@ -121,7 +121,8 @@ class Flips:
             return await _scrub(services)
 
     async def _live(self) -> Life:
-        server, store = LocalServer(self._data), self.store
+        server = LocalServer(self._data)
+        store = self.store
         requests = [*store.reads, *store.listings, *store.denied]
         async with server.running(seed=1) as services:
             before = {request: await server.send(request) for request in requests}
@@ -147,7 +148,8 @@ class Flips:
 
     def _judge(self, life: Life, stored: set[Any]) -> Iterator[tuple[str, str]]:
         """Yields outcomes with an example. ``stored``: the files and rows directly after the flip."""
-        right, store = self.right, self.store
+        right = self.right
+        store = self.store
         for request in store.reads:
             answer = life.before[request]
             if answer.status == 500 and not life.has_problem:

@@ -22,7 +22,8 @@ from bleepstore.settings import AuthSettings, MetadataSettings, Settings, Storag
 from tests.support.wire.sigv4_by_hand import Signer
 
 ROOT = Signer("flips", "the secret of flips")
-START, DAY = 1_767_225_600_000, 86_400_000
+START = 1_767_225_600_000
+DAY = 86_400_000
 LAST_DAY = 30
 INLINE_LIMIT = 1000
 ABORTED = 0

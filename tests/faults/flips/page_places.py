@@ -13,9 +13,14 @@ from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from tests.faults.salvage.database_damage import PAGE, opened
 
 CHECKED = {*CHECKSUMMED, *(f"{table}_seals" for table in CHECKSUMMED), "seal_progress", "inline"}
-CELL, HEADER, POINTER = "cell", "page header", "cell pointer"
+CELL = "cell"
+HEADER = "page header"
+POINTER = "cell pointer"
 SHARES = {CELL: 8, HEADER: 1, POINTER: 1}
-ROOT, FREE, FIRST_OVERFLOW, LATER_OVERFLOW = 1, 2, 3, 4
+ROOT = 1
+FREE = 2
+FIRST_OVERFLOW = 3
+LATER_OVERFLOW = 4
 """Types of pages in the pointer map."""
 INTERIOR = (2, 5)
 
@@ -75,7 +80,8 @@ class Places:
             pointers += 4
         self.used[tree][HEADER] += range(start, pointers)
         self.used[tree][POINTER] += range(pointers, pointers + 2 * self._number(start + 3))
-        cells, free = set(range(self._number(start + 5), PAGE)), self._number(start + 1)
+        cells = set(range(self._number(start + 5), PAGE))
+        free = self._number(start + 1)
         while free:
             cells -= set(range(free, free + self._number(start + free + 2)))
             free = self._number(start + free)

@@ -19,7 +19,8 @@ def flip_in(flips: Flips, table: str, data: bytes, offset: int = 0, bit: int = 0
 
 
 def test_intact_store_refuses_denied_requests_and_deletes_due_objects(flips: Flips) -> None:
-    store, right = flips.store, flips.right
+    store = flips.store
+    right = flips.right
     assert right.is_clean
     assert not right.has_problem
     assert {right.before[request].status for request in store.denied} == {400, 403}

@@ -29,7 +29,9 @@ from tests.faults.salvage.database_damage import PAGE, all_rows, flip_bit, opene
 from tests.faults.salvage.sample_store import UNREADABLE, SampleStore, Version, policy
 from tests.support.commands import run_command
 
-HARMLESS, REPORTED, UNNOTICED = "changed no row", "reported by scrub", "changed a row, unnoticed by scrub"
+HARMLESS = "changed no row"
+REPORTED = "reported by scrub"
+UNNOTICED = "changed a row, unnoticed by scrub"
 LOST_AND_FOUND = "lost-and-found"
 
 
@@ -77,14 +79,16 @@ def tree_digest(folder: Path) -> dict[Path, tuple[int, str]]:
 
 class Damages:
     def __init__(self, sample: SampleStore, folder: Path) -> None:
-        self._sample, self._folder = sample, folder
+        self._sample = sample
+        self._folder = folder
         self._rows = all_rows(sample.data / "metadata.db")
         self.outcomes = {kind: Counter[str]() for kind in KINDS}
         self.totals = Counter[str]()
 
     def run(self, seed: int) -> list[str]:
         """Apply one damage, and return the failures."""
-        kind, folder = list(KINDS)[seed % len(KINDS)], self._folder / str(seed)
+        kind = list(KINDS)[seed % len(KINDS)]
+        folder = self._folder / str(seed)
         damaged = self._sample.copy(folder / "damaged")
         place = KINDS[kind](damaged / "metadata.db", random.Random(seed))
         failures = [
@@ -115,7 +119,8 @@ class Damages:
                 yield f"{version} is {digest}, and scrub reports nothing"
 
     def _salvage(self, damaged: Path, new: Path, *, with_backup: bool) -> Iterator[str]:
-        before, options = tree_digest(damaged), ["--backup", self._sample.backup] if with_backup else []
+        before = tree_digest(damaged)
+        options = ["--backup", self._sample.backup] if with_backup else []
         done = run_command("salvage", damaged, new, "--json", "--config", self._sample.config, *options)
         if done.returncode not in (0, 1) or "Traceback" in done.stderr:
             yield f"salvage failed: {done.stderr[-500:]}"
@@ -129,9 +134,11 @@ class Damages:
         yield from self._compare(self._sample.digests(new), [*map(json.loads, done.stdout.splitlines())])
 
     def _compare(self, salvaged: dict[Version, str], findings: list[dict[str, str]]) -> Iterator[str]:
-        latest, saved = self._sample.latest, self._sample.saved
+        latest = self._sample.latest
+        saved = self._sample.saved
         older = {finding.get("key") for finding in findings if finding["kind"] == "older"}
-        by_seq, kept = {version.seq: version for version in latest}, set()
+        by_seq = {version.seq: version for version in latest}
+        kept = set()
         by_name = {version[:3]: version for version in latest}
         for version, digest in salvaged.items():
             original = by_seq.get(version.seq)

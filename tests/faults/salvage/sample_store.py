@@ -37,7 +37,9 @@ from tests.release.releases.feature_store import FeatureStore
 from tests.support.commands import run_command
 
 BUCKET = "many"
-DELETED, REPLACED, ADDED = range(300, 500), range(500, 550), range(550, 600)
+DELETED = range(300, 500)
+REPLACED = range(500, 550)
+ADDED = range(550, 600)
 AT = 1_700_000_000_000
 CUSTOMER_KEY = CustomerKey(b"a test key of thirty-two bytes..")
 UNREADABLE = "unreadable"
@@ -81,7 +83,8 @@ class SampleStore:
     def __init__(self, folder: Path, *, with_checksums: bool = False) -> None:
         """The rows of the recorded store have their checksums only if ``with_checksums`` is set."""
         recorded = FeatureStore(folder)
-        self.data, self.backup = recorded.folder / "data", folder / "backup"
+        self.data = recorded.folder / "data"
+        self.backup = folder / "backup"
         self.config = recorded.server.configure()
         self._random = random.Random(0)
         with self._writing() as state:

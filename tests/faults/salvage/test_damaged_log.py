@@ -54,7 +54,8 @@ def test_start_with_damaged_log_is_refused_and_salvage_keeps_all_objects(killed,
     damage_log(killed.data)
     with pytest.raises(RuntimeError, match=f"{REFUSAL}.*`bleepstore salvage {killed.data} NEW --config "):
         killed.start()
-    old, killed.directory = killed.data, tmp_path / "new"
+    old = killed.data
+    killed.directory = tmp_path / "new"
     killed.directory.mkdir()
     assert "damaged frames" in run("salvage", old, killed.data, status=1)
     killed.start()
@@ -77,7 +78,8 @@ def test_commands_and_workers_refuse_a_damaged_log_and_keep_it(killed, tmp_path:
 @pytest.mark.full
 def test_printed_salvage_runs_if_database_and_objects_are_apart(killed, tmp_path: Path) -> None:
     damage_log(killed.data)
-    objects, config = (killed.data / "objects").rename(tmp_path / "objects"), tmp_path / "apart.yaml"
+    objects = (killed.data / "objects").rename(tmp_path / "objects")
+    config = tmp_path / "apart.yaml"
     places = {
         "metadata": {"sqlite": {"path": str(killed.data / "metadata.db")}},
         "storage": {"local": {"root_dir": str(objects)}},

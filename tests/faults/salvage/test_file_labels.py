@@ -55,7 +55,8 @@ def test_put_labels_its_file(server, mode):
 
 
 def test_longest_values_leave_room_for_the_key(server):
-    key, size = "long".ljust(1024, "x"), 1528
+    key = "long".ljust(1024, "x")
+    size = 1528
     context = base64.b64encode(json.dumps({"a": "b" * size}, separators=(",", ":")).encode()).decode()
     more = {"ContentType": "a/" + "b" * size, "SSEKMSEncryptionContext": context, **MODES["kms"]}
     server.s3.put_object(Bucket="photos", Key=key, Body=LARGE, **more)
@@ -102,7 +103,8 @@ def test_import_and_rekey_label_their_files(tmp_path):
 
 def test_earlier_release_reads_scrubs_and_backs_up_labelled_files(tmp_path):
     code = environment_of("d012972", tmp_path / "code")
-    server, keys = ServerProcess(tmp_path / "store", forked=False), (FIRST.access_key, FIRST.secret_key)
+    server = ServerProcess(tmp_path / "store", forked=False)
+    keys = (FIRST.access_key, FIRST.secret_key)
     try:
         s3 = client(server.start().url, keys)
         s3.create_bucket(Bucket="photos")

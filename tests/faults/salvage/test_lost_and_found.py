@@ -29,7 +29,8 @@ pytestmark = pytest.mark.full
 
 FOUND = "lost-and-found"
 PARTS = [content(70 * KIB, number) for number in range(4)] + [b"the end"]
-RANDOM, TEXT = content(200 * KIB), b"plain text\n" * 10_000
+RANDOM = content(200 * KIB)
+TEXT = b"plain text\n" * 10_000
 WITHOUT_LABELS = {"storage": {"local": {"labels": False}}}
 """Files without labels are the same as the files of earlier releases."""
 
@@ -145,7 +146,8 @@ def test_several_files_of_a_key_gaps_and_damage(start):
     store = start()
     store.back_up()
     store.s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
-    expected, long = {}, "ü" * 512
+    expected = {}
+    long = "ü" * 512
     store.put("twice", TEXT)
     expected[f"_older/{store.newest_file().name}/photos/twice"] = TEXT
     store.put("twice", RANDOM)
@@ -155,7 +157,8 @@ def test_several_files_of_a_key_gaps_and_damage(start):
     store.put("damaged", TEXT)
     with store.newest_file().open("r+b") as file:
         file.write(b"x")
-    upload, names = store.begin("gap"), {}
+    upload = store.begin("gap")
+    names = {}
     for number in (4, 2, 1):
         store.s3.upload_part(**upload, PartNumber=number, Body=PARTS[number - 1])
         names[number] = store.newest_file().name

@@ -37,7 +37,8 @@ class Writes:
     """Random commands that fit the rows of an intact database. Long names give the tables several pages."""
 
     def __init__(self, database: sqlite3.Connection, seed: str) -> None:
-        self._db, self._chance = database, random.Random(seed)
+        self._db = database
+        self._chance = random.Random(seed)
 
     def _stamp(self) -> dict[str, Any]:
         return {"id": self._chance.randbytes(16).hex(), "at": AT}
@@ -61,8 +62,10 @@ class Writes:
 
     def step(self) -> Iterator[c.Command]:
         bucket, owner = self._any("SELECT id, owner FROM buckets WHERE name GLOB 'busy-*'")
-        place, properties = {"bucket": bucket, "key": self._name()}, ObjectProperties(owner=owner)
-        table, body = self._chance.choice(("current", "history")), self._chance.choice((None, b"a", b"b"))
+        place = {"bucket": bucket, "key": self._name()}
+        properties = ObjectProperties(owner=owner)
+        table = self._chance.choice(("current", "history"))
+        body = self._chance.choice((None, b"a", b"b"))
         yield c.CommitObject(**self._stamp(), **place, **self._content(), properties=properties)
         yield c.PutBucketDocument(**self._stamp(), bucket=bucket, name=self._name(), body=body)
         yield c.PutIamDocuments(**self._stamp(), documents={self._name(): body}, unchanged={})
@@ -71,7 +74,8 @@ class Writes:
         query = f"SELECT key, version, seq, etag FROM {table} WHERE bucket_id = {bucket} AND size"
         if (row := self._any(query)) is None:
             return
-        old, version = {"bucket": bucket, "key": row[0].decode()}, row[1] or "null"
+        old = {"bucket": bucket, "key": row[0].decode()}
+        version = row[1] or "null"
         source = c.Source(**old, version=version, seq=row[2], etag=row[3])
         yield c.CopyObject(**self._stamp(), **place, source=source, etag=row[3], properties=properties)
         yield c.LockVersion(**self._stamp(), **old, version=row[1], seq=row[2], hold=False)
@@ -147,7 +151,8 @@ def sample(tmp_path_factory: pytest.TempPathFactory) -> SampleStore:
 def test_acknowledged_writes_after_a_flipped_key_are_kept_unchanged(
     sample: SampleStore, tmp_path: Path, table: str, seed: int
 ) -> None:
-    data, name = sample.copy(tmp_path / "data"), f"{SEED or 0} {table} {seed}"
+    data = sample.copy(tmp_path / "data")
+    name = f"{SEED or 0} {table} {seed}"
     intact = Path(shutil.copy(data / "metadata.db", tmp_path / "intact.db"))
     flip_key(data / "metadata.db", table, random.Random(name))
     with writing(data / "metadata.db") as damaged, writing(intact) as model:
@@ -159,7 +164,8 @@ def test_acknowledged_writes_after_a_flipped_key_are_kept_unchanged(
     *findings, _ = map(json.loads, done.stdout.splitlines())
     assert [finding for finding in findings if finding["kind"] != "damage"] == []
     assert done.returncode == 0
-    expected, salvaged = all_rows(intact), all_rows(tmp_path / "new" / "metadata.db")
+    expected = all_rows(intact)
+    salvaged = all_rows(tmp_path / "new" / "metadata.db")
     for compared in {*TABLES, "buckets", "parts", "uploads"} - {"iam"}:
         assert salvaged[compared] == expected[compared], compared
     documents = [{row["name"]: row["body"] for row in rows["iam"]} for rows in (expected, salvaged)]

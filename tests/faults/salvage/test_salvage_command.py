@@ -89,7 +89,8 @@ def test_loss_is_a_problem_of_the_new_store_until_it_is_acknowledged(
 def test_damaged_rows_are_corrected_taken_from_the_backup_or_named(
     old: ServerProcess, new: ServerProcess
 ) -> None:
-    backup, database = old.directory / "backup", data(old) / "metadata.db"
+    backup = old.directory / "backup"
+    database = data(old) / "metadata.db"
     assert run_command("backup", data(old), backup).returncode == 0
     for key, body in (("empty", b""), ("newer", OBJECTS["large"])):
         client(old).put_object(Bucket="kept", Key=key, Body=body)

@@ -20,7 +20,8 @@ REBUILT = {"state", "usage", "overhead", "seal_progress"}
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_store_of_release_without_header_keeps_all_rows(release: str, tmp_path: Path) -> None:
-    data, new = unpack(archive_of(release), tmp_path, "data") / "data", tmp_path / "new"
+    data = unpack(archive_of(release), tmp_path, "data") / "data"
+    new = tmp_path / "new"
     before = all_rows(data / "metadata.db")
     zero_page(data / "metadata.db", 1)
     done = run_command("salvage", data, new)

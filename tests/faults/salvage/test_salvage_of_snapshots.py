@@ -28,7 +28,9 @@ async def fill(store):
 
 class Salvage:
     def __init__(self, folder):
-        self.data, self.new, self.backup = folder / "data", folder / "new", folder / "backup"
+        self.data = folder / "data"
+        self.new = folder / "new"
+        self.backup = folder / "backup"
         self.database = self.data / "metadata.db"
 
     def zero(self, *tables):
@@ -199,7 +201,8 @@ def test_lock_of_a_lost_version_is_not_attached_to_its_copy(salvage):
 
 def put_replica(server, bucket, key, version, etag):
     """A replica in one part, with a checksum of the type COMPOSITE and the ETag of its source."""
-    s3, at = server.client(), {"Bucket": bucket, "Key": key}
+    s3 = server.client()
+    at = {"Bucket": bucket, "Key": key}
     s3.meta.events.register(
         "before-sign.s3.CompleteMultipartUpload",
         lambda request, **_: request.headers.add_header(REPLICA, f"{version} 1000 {etag}"),
@@ -212,7 +215,8 @@ def put_replica(server, bucket, key, version, etag):
 
 @pytest.mark.full
 def test_snapshot_keeps_the_copies_of_replicas_with_foreign_etags(tmp_path):
-    server, foreign = ServerProcess(tmp_path), f"{'f' * 32}-1"
+    server = ServerProcess(tmp_path)
+    foreign = f"{'f' * 32}-1"
     try:
         bucket = server.start().bucket(versions=True)
         for key, version in {"kept": "a" * 32, "deleted": "b" * 32}.items():

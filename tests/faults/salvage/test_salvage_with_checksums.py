@@ -30,7 +30,8 @@ from tests.support.cluster.cluster_nodes import client
 from tests.support.commands import run, run_command
 from tests.support.server import ServerProcess
 
-ONE_BIT, TWO_BITS = (0,), (0, 1)
+ONE_BIT = (0,)
+TWO_BITS = (0, 1)
 VALUES = {
     "current": "etag",
     "history": "owner",
@@ -229,7 +230,8 @@ def test_flipped_counter_is_no_loss(salvage: Salvage) -> None:
 
 def test_versions_that_have_moved_since_the_backup_are_certain(tmp_path: Path) -> None:
     server = ServerProcess(tmp_path / "old").start()
-    data, backup = server.directory / "data", tmp_path / "backup"
+    data = server.directory / "data"
+    backup = tmp_path / "backup"
     try:
         s3 = client(server)
         s3.create_bucket(Bucket="kept")

@@ -37,7 +37,9 @@ class Salvage:
     """A copy of the sample store, and the results of its salvage."""
 
     def __init__(self, sample: SampleStore, folder: Path) -> None:
-        self.sample, self.data, self.new = sample, sample.copy(folder / "data"), folder / "new"
+        self.sample = sample
+        self.data = sample.copy(folder / "data")
+        self.new = folder / "new"
         self.database = self.data / "metadata.db"
         self.before = all_rows(self.database)
 

@@ -36,7 +36,8 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system  # for minutes
 
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 BUCKET = "kept"
 SETTINGS = {"upkeep": {"interval": 3600}}
 CONFIG = Config(retries={"total_max_attempts": 1}, s3={"addressing_style": "path"}, read_timeout=60)
@@ -282,7 +283,8 @@ def test_blobs_of_rows_that_were_lost_come_back_with_them(store: Store) -> None:
     store.server.start()
     store.s3.put_object(Bucket=BUCKET, Key="newer", Body=body_of("newer", MIB))
     store.server.stop()
-    newer, blob = database.read_bytes(), store.blob_of("newer")
+    newer = database.read_bytes()
+    blob = store.blob_of("newer")
     database.write_bytes(older)
     _, (finding,), _ = store.scrub("--trash")
     assert (finding["blob"], finding["moved"]) == (blob.name, f"trash/{blob.name}")
@@ -379,7 +381,8 @@ async def test_scrub_of_a_busy_server_reports_nothing(tmp_path: Path) -> None:
     settings = Settings(buckets=(BUCKET,), metadata=MetadataSettings(durability="relaxed"), sections=sections)
     app = create_app(settings)
     await app.start()
-    services, chance = app.services, random.Random(1)
+    services = app.services
+    chance = random.Random(1)
     bucket = await services.metadata.bucket(BUCKET)
     assert bucket is not None
     ended = asyncio.Event()

@@ -154,7 +154,8 @@ def test_damaged_new_version_does_not_remove_the_good_one(store, damage):
 def test_verify_replaces_a_copy_only_with_an_intact_file(store):
     path = store.put("key", os.urandom(LARGE))
     store.back_up()
-    copy, good = store.folder / path.relative_to(store.data), path.read_bytes()
+    copy = store.folder / path.relative_to(store.data)
+    good = path.read_bytes()
     rewrite(path, lambda data: data[:100])
     assert "intact in the backup" in store.back_up("--verify", status=1)
     assert copy.read_bytes() == good

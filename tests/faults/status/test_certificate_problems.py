@@ -12,7 +12,8 @@ from tests.support.dated_certificates import write_certificate
 from tests.support.server import ServerProcess
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 
-EXPIRING, EXPIRED = "certificate-expiring", "certificate-expired"
+EXPIRING = "certificate-expiring"
+EXPIRED = "certificate-expired"
 
 
 def found(file):

@@ -43,7 +43,8 @@ class Store(ServerProcess):
 
     def without_key(self, *arguments, status=0):
         """The last start has recorded the configuration, so the key is moved away."""
-        key, away = self.directory / "root.key", self.directory / "away.key"
+        key = self.directory / "root.key"
+        away = self.directory / "away.key"
         has_key = key.exists() and key.rename(away)
         try:
             return run(*arguments, status=status)
@@ -146,7 +147,8 @@ def test_damaged_key_is_found_and_the_backup_fixes_it(new_store, has_root_key):
 @pytest.mark.parametrize(("has_root_key", "at"), [(True, -1), (True, 0), (False, -1)])
 @pytest.mark.parametrize("name", BODIES)
 def test_damaged_key_of_a_release_is_found_without_a_checksum(new_store, release, has_root_key, at, name):
-    store, bodies = new_store(has_root_key=has_root_key), {name: BODIES[name]}
+    store = new_store(has_root_key=has_root_key)
+    bodies = {name: BODIES[name]}
     store.code = release
     store.fill(bodies)
     assert store.stop() == 0
@@ -305,7 +307,8 @@ def test_printed_restore_of_a_key_runs_if_database_and_objects_are_apart(new_sto
     store = new_store(has_root_key=False)
     store.fill()
     assert store.stop() == 0
-    objects, config = (store.data / "objects").rename(tmp_path / "objects"), tmp_path / "apart.yaml"
+    objects = (store.data / "objects").rename(tmp_path / "objects")
+    config = tmp_path / "apart.yaml"
     places = {
         "metadata": {"sqlite": {"path": str(store.database)}},
         "storage": {"local": {"root_dir": str(objects)}},

@@ -22,7 +22,8 @@ from tests.support.kinds_of_keys import (
 from tests.support.query_calls import outcome, request_session
 from tests.support.status_client import problems, wait_until_resolved
 
-GIB, TIB = 1024**3, 1024**4
+GIB = 1024**3
+TIB = 1024**4
 REPORTED_SPACE = """
 import os, pathlib
 real = os.statvfs
@@ -120,7 +121,9 @@ if can_mount():  # other users have only the test above
     @pytest.mark.full
     @pytest.mark.system
     def test_real_disk_is_nearly_full_then_full_until_objects_are_deleted(tmp_path):
-        server, keys, seen = encrypting_server(tmp_path), [], {}
+        server = encrypting_server(tmp_path)
+        keys = []
+        seen = {}
         with small_disk(tmp_path / "data"):
             try:
                 server.start().s3.create_bucket(Bucket="vault")

@@ -51,7 +51,8 @@ def server(tmp_path):
 
 def refuse(server, saved, reason):
     """Start the server so that it is refused after it has created its database."""
-    settings, objects = server.settings, server.directory / "data" / "objects"
+    settings = server.settings
+    objects = server.directory / "data" / "objects"
     if reason == "database is lost":
         shutil.copytree(saved / "data" / "objects", objects)
     elif reason == "objects is a file":
@@ -65,7 +66,9 @@ def refuse(server, saved, reason):
     assert server.process.wait(PATIENCE) == 2, server.log.read_text()
     assert "Traceback" not in server.log.read_text()
     server.kill()
-    server.settings, server.prelude, server.code = settings, "", {}
+    server.settings = settings
+    server.prelude = ""
+    server.code = {}
     if objects.is_file():
         objects.unlink()
 

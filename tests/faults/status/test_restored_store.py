@@ -84,7 +84,8 @@ def backup_with_deletion(server, state):
 
 @pytest.mark.parametrize(("state", "action"), [("Ready", "cancel"), ("Ready", "confirm"), ("New", "confirm")])
 def test_restored_job_waits_until_it_is_confirmed_or_cancelled(new_server, state, action):
-    old, new = new_server("old"), new_server("new", workers=2)
+    old = new_server("old")
+    new = new_server("new", workers=2)
     bucket, job = backup_with_deletion(old, state)
     assert f"  {job}: S3DeleteObject, objects " in restore(old, new)
     assert new.start().jobs.wait(job, "Suspended")["Status"] == "Suspended"
@@ -108,7 +109,8 @@ def test_job_that_waits_for_its_first_confirmation_is_not_a_problem(new_server):
 @pytest.mark.ci
 @pytest.mark.parametrize("state", ["Ready", "New"])
 def test_release_opens_a_restored_store_and_waits_for_the_confirmation(new_server, code, state):
-    old, new = new_server("old"), new_server("new")
+    old = new_server("old")
+    new = new_server("new")
     bucket, job = backup_with_deletion(old, state)
     restore(old, new)
     new.code = code
@@ -149,7 +151,8 @@ def test_sequencers_and_versions_rise_across_two_restores_of_one_backup(new_serv
 
 def test_restored_store_takes_new_buckets_uploads_and_jobs(new_server):
     """The new ids are sequence numbers, which need more than 32 bits after a restore."""
-    old, new = new_server("old").start(), new_server("new", workers=2)
+    old = new_server("old").start()
+    new = new_server("new", workers=2)
     back_up(old)
     restore(old, new)
     bucket = new.start().bucket("a", versions=True)
@@ -160,7 +163,8 @@ def test_restored_store_takes_new_buckets_uploads_and_jobs(new_server):
 
 
 def test_due_rules_are_named_and_can_be_paused(new_server):
-    old, new = new_server("old", lifecycle={"paused": True}), new_server("new")
+    old = new_server("old", lifecycle={"paused": True})
+    new = new_server("new")
     bucket = old.start().bucket("logs/1", "logs/2", "kept")
     rules = [
         {
@@ -188,10 +192,12 @@ def test_due_rules_are_named_and_can_be_paused(new_server):
 
 
 def test_backup_and_restore_name_the_files_that_are_not_in_the_backup(new_server, tmp_path):
-    root_key, token = key_file(tmp_path / "root.key"), tmp_path / "token"
+    root_key = key_file(tmp_path / "root.key")
+    token = tmp_path / "token"
     token.write_text("a-secret-token-of-the-metrics\n")
     token.chmod(0o600)
-    old, new = new_server("old", encryption={"root_key_file": str(root_key)}), new_server("new")
+    old = new_server("old", encryption={"root_key_file": str(root_key)})
+    new = new_server("new")
     old.environ = {"BLEEPSTORE_METRICS_TOKEN_FILE": str(token)}
     bucket = old.start().bucket("key")
     assert "data.key" not in back_up(old)
@@ -222,7 +228,8 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
         storage = {"backend": "aws", "aws": settings(cloud, "bleepstore", bucket=BUCKET, region="us-east-1")}
         old, new, third = (new_server(name, storage=storage) for name in ("old", "new", "third"))
         old.environ = new.environ = third.environ = KEYS
-        old.prelude, folder = STOPPED["Ready"], old.directory / "backup"
+        old.prelude = STOPPED["Ready"]
+        folder = old.directory / "backup"
         bucket = old.start().bucket(*NAMES)
         job = old.jobs.create(DELETION, generated(bucket), control=deleting(old.jobs.control_client()))
         old.jobs.wait(job, "Ready")

@@ -30,7 +30,8 @@ def server(tmp_path):
     """It is stopped. ``server.user`` can read the bucket ``intact``."""
     server = ServerProcess(tmp_path / "server")
     try:
-        s3, iam = server.start().s3, server.iam
+        s3 = server.start().s3
+        iam = server.iam
         for bucket in ("hit", "intact"):
             s3.create_bucket(Bucket=bucket)
         s3.put_object(Bucket="intact", Key="key", Body=BODY)

@@ -76,7 +76,8 @@ def test_failed_read_of_a_snapshot_names_the_snapshot(tmp_path):
         on_store(server.start().data, fill, server.configure())
         server.s3.put_object(Bucket="photos", Key="b", Body=b"newer")
         next(server.data.glob("objects/blobs/*/*")).unlink()
-        reader, header = server.client(), {"X-Tigris-Snapshot-Version": "monday"}
+        reader = server.client()
+        header = {"X-Tigris-Snapshot-Version": "monday"}
         reader.meta.events.register("before-call.s3", lambda params, **_: params["headers"].update(header))
         with pytest.raises(ClientError, match="InternalError"):
             reader.get_object(Bucket="photos", Key="b")
@@ -153,7 +154,8 @@ if can_mount():
     @pytest.mark.full
     @pytest.mark.system
     def test_full_disk_gives_up_the_copy_and_allows_deletes_and_removals(tmp_path):
-        server, hold = encrypting_server(tmp_path, upkeep={"interval": 1}), tmp_path / "hold"
+        server = encrypting_server(tmp_path, upkeep={"interval": 1})
+        hold = tmp_path / "hold"
         server.prelude = HELD_COPIES.format(path=str(hold))
         many = {f"{'long/' * 100}{number}": b"x" for number in range(3000)}
 

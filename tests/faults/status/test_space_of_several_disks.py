@@ -10,7 +10,8 @@ from bleepstore_backend_local.disks.total_space import space_measures
 
 pytestmark = pytest.mark.anyio
 
-MIB, GIB = 1024**2, 1024**3
+MIB = 1024**2
+GIB = 1024**3
 FULL = DiskStatus(path="/full", size=20 * GIB, free=MIB, file_system=1)
 LARGE = DiskStatus(path="/large", size=200 * GIB, free=190 * GIB, file_system=2)
 SSD = DiskStatus(path="/ssd", size=10 * GIB, free=9 * GIB, file_system=3)

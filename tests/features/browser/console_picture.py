@@ -20,7 +20,8 @@ from tests.support.server import ServerProcess
 
 MOST = 150_000
 """Bytes that the picture may have."""
-WIDTH, HEIGHT = 1240, 624
+WIDTH = 1240
+HEIGHT = 624
 BUCKETS = ("backups", "datasets", "photos", "website")
 PHOTOS = ("bay", "dunes", "fjord", "forest", "glacier", "hills", "meadow", "night", "sunrise")
 SCENES = (
@@ -121,7 +122,8 @@ def take(browser: Browser, server: ServerProcess, path: Path) -> None:
 def main() -> None:
     """Write the picture to the path in the first argument."""
     with tempfile.TemporaryDirectory() as folder:
-        server, browser = ServerProcess(Path(folder, "server"), forked=False), Browser(Path(folder))
+        server = ServerProcess(Path(folder, "server"), forked=False)
+        browser = Browser(Path(folder))
         try:
             server.start()
             fill(server)

@@ -60,7 +60,8 @@ def console(tmp_path_factory):
     server = ServerProcess(tmp_path_factory.mktemp("administration"), settings=settings)
     try:
         server.start()
-        s3, iam = connect(server.url, "s3", FIRST), connect(server.url, "iam", FIRST)
+        s3 = connect(server.url, "s3", FIRST)
+        iam = connect(server.url, "iam", FIRST)
         s3.create_bucket(Bucket="photos")
         for name in (LONG, *(f"IMG_{number}.jpg" for number in range(12))):
             s3.put_object(Bucket="photos", Key=f"2026/{name}", Body=b"")
@@ -108,7 +109,8 @@ def test_link_of_mistake_selects_its_line(browser, console):
 
 
 def test_typed_policy_is_offered_again_after_new_sign_in_until_it_is_saved(browser, console):
-    path, text = "/users/policies/edit?user=alex&name=own", policy(allow("s3:Get*"))
+    path = "/users/policies/edit?user=alex&name=own"
+    text = policy(allow("s3:Get*"))
     typing = f"$('#document').value = {json.dumps(text)}; $('#document').dispatchEvent(new Event('input'));"
     open_screen(
         browser,

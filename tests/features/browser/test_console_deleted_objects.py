@@ -16,7 +16,8 @@ def test_search_continues_to_the_end_and_the_selection_is_deleted_for_good(brows
     server = ServerProcess(tmp_path)
     server.prelude = "from bleepstore_console.history import deleted_page; deleted_page.SEARCH_TIME = 0"
     try:
-        s3, bucket = connect(server.start().url, "s3", FIRST), {"Bucket": "large"}
+        s3 = connect(server.start().url, "s3", FIRST)
+        bucket = {"Bucket": "large"}
         s3.create_bucket(**bucket)
         s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
         for folder in "ac":

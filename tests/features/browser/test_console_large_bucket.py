@@ -11,7 +11,8 @@ from tests.support.server import ServerProcess
 
 pytestmark = pytest.mark.system
 
-MIN_ROUNDS, MAX_ROUNDS = 3, 30
+MIN_ROUNDS = 3
+MAX_ROUNDS = 30
 COUNTED_PAGES = 10
 
 

@@ -75,7 +75,8 @@ def pdf(script):
         "<</Type/Annot/Subtype/Widget/FT/Tx/T(key)/V(victim)/Rect[10 10 200 40]/P 3 0 R>>",
         f"<</S/JavaScript/JS({text})>>",
     ]
-    content, places = "%PDF-1.7\n", []
+    content = "%PDF-1.7\n"
+    places = []
     for number, item in enumerate(objects, 1):
         places.append(len(content))
         content += f"{number} 0 obj{item}endobj\n"

@@ -186,7 +186,8 @@ def add_writer(server):
 
 def add_catalog(server):
     """A user with keys of all kinds. Returns a key with an expiry. A request of its session is refused."""
-    iam, user = client(server, "iam"), {"UserName": "catalog"}
+    iam = client(server, "iam")
+    user = {"UserName": "catalog"}
     iam.create_user(**user)
     iam.attach_user_policy(**user, **call_to_grant("admin")[1])
     folder = call_to_grant("read-only", f"absent/{LONG}/")[1]
@@ -227,7 +228,8 @@ def store(tmp_path_factory, app):
 
 @pytest.mark.parametrize("name", SCREENS)
 def test_screen_has_no_fault_of_accessibility_and_fits(browser, store, name):
-    screen, (console, people, earlier) = SCREENS[name], store
+    screen = SCREENS[name]
+    (console, people, earlier) = store
     open_screen(browser, console, people[screen.person], screen, earlier=earlier)
     assert faults_of_screen(browser, name) == []
 

@@ -39,7 +39,8 @@ def test_lines_for_the_key_of_a_new_user_are_copied(browser, console, server):
 
 
 def test_refused_key_keeps_the_form_without_the_secret_and_then_signs_in(browser, console, server):
-    name, secret = f"user-{uuid.uuid4().hex[:12]}", "a chosen secret & more"
+    name = f"user-{uuid.uuid4().hex[:12]}"
+    secret = "a chosen secret & more"
     access_key = f"<{name}>'\"+%;="
     browser.go(f"{console}/users")
     browser.run(SEND, {"new-user": name})

@@ -9,7 +9,8 @@ from tests.support.accounts import FIRST
 pytestmark = pytest.mark.system
 
 FOLDER = "/buckets/team-files?prefix=2026/"
-LIST, GRID = f"{FOLDER}&view=list", f"{FOLDER}&view=grid"
+LIST = f"{FOLDER}&view=list"
+GRID = f"{FOLDER}&view=grid"
 OTHERS = "budget.xlsx contract.pdf demo.mp4 interview.mp3 notes.md setup.py site.zip talk.pptx unknown.bin"
 SELECT = "for (const box of [...document.querySelectorAll('#objects tbody input')].slice(1, 5)) box.click();"
 SCREENS = {
@@ -55,7 +56,8 @@ def test_folder_screen_has_no_faults(browser, server, name):
 
 
 def test_menu_deletes_its_row_and_not_the_selection(browser, server, s3, make_bucket):
-    bucket, markup = make_bucket(), "<img src=x onerror=alert(1)>"
+    bucket = make_bucket()
+    markup = "<img src=x onerror=alert(1)>"
     for key in (f"{markup}/a", "selected"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"x")
     action = (

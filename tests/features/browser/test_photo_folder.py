@@ -145,7 +145,8 @@ def test_photos_are_uploaded_sorted_moved_deleted_and_restored(
         press(browser, f"{'main' if prefix else '.side'} a[href^='/buckets/{bucket}']")
     browser.wait(SHOWS, "#list .empty", "is empty")
     upload(browser, tmp_path / "Photos", count)
-    names, uploaded = [f"{prefix}Photos/IMG_{number}.jpg" for number in range(1, count + 1)], stored()
+    names = [f"{prefix}Photos/IMG_{number}.jpg" for number in range(1, count + 1)]
+    uploaded = stored()
     assert set(uploaded) == set(names)
 
     browse_and_sort(browser, names)

@@ -35,7 +35,8 @@ def copy(server, kind, name, **content):
     """Take a snapshot or make a fork of photos, and wait until it is ready."""
     signer = (FIRST.access_key, Secret(FIRST.secret_key), server.region)
     with closing(BlockingClient(server.url, *signer)) as blocking:
-        admin, path = blocking.client.admin, ("buckets", "photos", kind)
+        admin = blocking.client.admin
+        path = ("buckets", "photos", kind)
         blocking.run(admin("POST", *path, content={"name": name, **content}))
         wait_for(lambda: blocking.run(admin("GET", *path, name))["state"] == "ready")
 

@@ -8,7 +8,8 @@ from tests.support.encryption import refused
 from tests.support.jobs import ACCOUNT, TAGGING, arn, generated, job_server
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 
-DISABLED, ENABLED = {"disabled": ["jobs"]}, {"disabled": []}
+DISABLED = {"disabled": ["jobs"]}
+ENABLED = {"disabled": []}
 NO_RUNNER = "from bleepstore_features.jobs import runner; runner.Runner.statuses = ('none',)"
 REFUSAL = 501, "NotImplemented", "The feature jobs is disabled on this server"
 
@@ -33,7 +34,8 @@ def batch(server, *words):
 
 @pytest.mark.full
 def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
-    kept_bucket, cancelled_bucket = server.bucket("key"), server.bucket("key")
+    kept_bucket = server.bucket("key")
+    cancelled_bucket = server.bucket("key")
     kept, cancelled = (
         server.jobs.create(TAGGING, generated(name)) for name in (kept_bucket, cancelled_bucket)
     )
@@ -62,7 +64,8 @@ def test_jobs_cannot_be_created_or_confirmed_and_cancelling_ends_the_problem(ser
     bucket = server.bucket("key")
     job = server.jobs.create(TAGGING, generated(bucket), ConfirmationRequired=True)
     server.jobs.wait(job, "Suspended")
-    control, named = server.restart(plugins=DISABLED).jobs.control, {"AccountId": ACCOUNT, "JobId": job}
+    control = server.restart(plugins=DISABLED).jobs.control
+    named = {"AccountId": ACCOUNT, "JobId": job}
     wait_for_problem(server, "disabled-feature")
     with refused(*REFUSAL):
         server.jobs.create(TAGGING, generated(bucket))

@@ -37,7 +37,8 @@ def test_events_wait_until_the_feature_is_enabled_again(server, webhook, name):
 
 def test_new_rules_are_refused_and_stored_ones_can_be_read_and_deleted(server, webhook):
     follow(server.start().s3, "photos")
-    s3, tried = server.restart(plugins={"disabled": ["notifications"]}).s3, len(webhook.tried)
+    s3 = server.restart(plugins={"disabled": ["notifications"]}).s3
+    tried = len(webhook.tried)
     with refused(501, "NotImplemented", DISABLED):
         follow(s3, "other")
     with pytest.raises(CommandFailed, match=DISABLED):

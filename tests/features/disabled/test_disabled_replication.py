@@ -22,7 +22,8 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
 
-DISABLED, ENABLED = {"disabled": ["replication"]}, {"disabled": []}
+DISABLED = {"disabled": ["replication"]}
+ENABLED = {"disabled": []}
 REFUSAL = "The feature replication is disabled on this server"
 
 

@@ -161,7 +161,8 @@ def test_console_explains_that_undo_is_disabled(server):
     server.s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
     server.s3.put_object(Bucket="photos", Key="cat")
     disable(server, "undo", *REPORTS, console={"enabled": True})
-    time, url = {"time": datetime.now(UTC).isoformat()}, server.console
+    time = {"time": datetime.now(UTC).isoformat()}
+    url = server.console
     with httpx.Client(base_url=url, headers={"Origin": url}, timeout=120, trust_env=False) as console:
         console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
         for path in ("/server", "/buckets/photos", "/buckets/photos/settings"):

@@ -53,7 +53,8 @@ def documents(server):
 def test_data_stays_and_is_a_problem_until_the_package_is_installed(server, webhook, kernel_python):
     job = server.jobs.create(TAGGING, generated(server.bucket("key")), ConfirmationRequired=True)
     server.jobs.wait(job, "Suspended")
-    before, server.python = documents(server), kernel_python
+    before = documents(server)
+    server.python = kernel_python
     server.restart().s3.put_object(Bucket="photos", Key="cat")
     used = {*REPORTS, "jobs", "lifecycle", "notifications", "replication", "websites"}
     missing = wait_for(lambda: problems(server, "missing-feature"))
@@ -80,7 +81,8 @@ def test_data_stays_and_is_a_problem_until_the_package_is_installed(server, webh
 @pytest.mark.full
 def test_keep_deleted_of_the_configuration_is_applied_and_a_problem(tmp_path, kernel_python):
     server = job_server(tmp_path, buckets=[{"photos": {"keep_deleted": "7d"}}])
-    server.python, server.workers = kernel_python, 2
+    server.python = kernel_python
+    server.workers = 2
     try:
         assert server.start().s3.get_bucket_versioning(Bucket="photos")["Status"] == "Enabled"
         (problem,) = wait_for(lambda: problems(server, "missing-feature"))
@@ -97,10 +99,12 @@ def test_all_pages_of_the_console_work(server, tmp_path):
     for key in ("cat.txt", "gone.txt"):
         s3.put_object(Bucket="photos", Key=key, Body=b"data")
     s3.delete_object(Bucket="photos", Key="gone.txt")
-    url, failures = server.console, {}
+    url = server.console
+    failures = {}
     with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
         console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
-        waiting, seen = ["/"], set()
+        waiting = ["/"]
+        seen = set()
         while waiting:
             link = waiting.pop()
             if (form := re.sub(r"=[^&]*", "", link)) in seen or link.startswith(

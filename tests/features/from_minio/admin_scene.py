@@ -15,7 +15,9 @@ from tests.support.server import ServerProcess
 
 READ = json.loads(policy(allow("s3:GetObject", "lake/*")))
 """A policy for a service account."""
-ALLOWED, DENIED, UNKNOWN_KEY = "", "403 AccessDenied", "403 InvalidAccessKeyId"
+ALLOWED = ""
+DENIED = "403 AccessDenied"
+UNKNOWN_KEY = "403 InvalidAccessKeyId"
 CONFIGURED = KeyPair("configured", "configured", "secret-of-configured")
 
 
@@ -23,7 +25,8 @@ class Scene:
     """The server has the object ``lake/file``."""
 
     def __init__(self, server: ServerProcess) -> None:
-        self.server, self.url = server, server.url
+        self.server = server
+        self.url = server.url
         self.root, self.iam = minio_admin(self.url), connect(self.url, "iam", FIRST)
         self._numbers = count()
 

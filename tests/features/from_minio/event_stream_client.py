@@ -40,7 +40,9 @@ class EventStream:
     def records(self, count=None):
         """The next records. Without ``count``, all until the reply ends."""
         assert self.status == 200, self.reply.read()
-        records, line, deadline = [], b"", monotonic() + PATIENCE
+        records = []
+        line = b""
+        deadline = monotonic() + PATIENCE
         while len(records) != count and (data := self.reply.readline(4096 if line.strip() else 1)):
             assert monotonic() < deadline, records
             line += data

@@ -77,12 +77,17 @@ class Container:
         target: str | None = None,
         user: str | None = None,
     ) -> None:
-        self.root, self.url, self.target = folder / "root", "", target
-        self.stdout, self.stderr = folder / "stdout", folder / "stderr"
-        self._paths, self._environment = list(_PATHS), dict(environment or {})
+        self.root = folder / "root"
+        self.url = ""
+        self.target = target
+        self.stdout = folder / "stdout"
+        self.stderr = folder / "stderr"
+        self._paths = list(_PATHS)
+        self._environment = dict(environment or {})
         image = stages(target)
         uid, _, gid = (user or ["0", *re.findall(r"^USER (\S+)$", image, re.MULTILINE)][-1]).partition(":")
-        self.uid, self.gid = int(uid), int(gid or 0)
+        self.uid = int(uid)
+        self.gid = int(gid or 0)
         self._create_files(image)
         self.environ = {
             "PATH": f"{self.root / 'usr/bin'}:{Path(sys.executable).parent}:{os.environ['PATH']}",

@@ -18,7 +18,8 @@ class Mc:
         self, folder: Path, url: str, access_key: str = FIRST.access_key, secret_key: str = FIRST.secret_key
     ) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self.folder, self.path = folder, program("minio", "mc")
+        self.folder = folder
+        self.path = program("minio", "mc")
         self.environ = {
             "PATH": f"{Path(self.path).parent}{os.pathsep}{os.environ['PATH']}",
             "HOME": str(folder),

@@ -18,8 +18,10 @@ class RawBucket:
     """A new bucket, and requests whose paths are sent as they are written."""
 
     def __init__(self, host, headers=None, account=FIRST):
-        self.account, self.signer = account, Signer(account.access_key, account.secret_key)
-        self.host, self.name = host, f"bucket-{secrets.token_hex(4)}"
+        self.account = account
+        self.signer = Signer(account.access_key, account.secret_key)
+        self.host = host
+        self.name = f"bucket-{secrets.token_hex(4)}"
         assert self.signed("PUT", "", headers=headers).status == 200
 
     def send(self, method, target, body=b"", headers=None):

@@ -41,7 +41,8 @@ class Table:
     """Sends the requests to one server."""
 
     def __init__(self, url: str, client: httpx.Client) -> None:
-        self.url, self._client = url, client
+        self.url = url
+        self._client = client
 
     def allowed(self, caller: Any, bucket: str = "data") -> set[str]:
         """The requests that succeed. All others must get 403. ``caller``: a key pair, or ``None``."""

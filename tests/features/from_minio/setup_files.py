@@ -28,7 +28,8 @@ class Setup:
     """The services of a compose file, or the container of a Deployment."""
 
     def __init__(self, name: str, folder: Path) -> None:
-        self._folder, self.ca = folder, None
+        self._folder = folder
+        self.ca = None
         ports: dict[str, int] = defaultdict(free_port)
 
         def own_port(match: re.Match[str]) -> str:
@@ -37,7 +38,8 @@ class Setup:
         text = _PORT.sub(own_port, (FOLDER / f"{name}.yaml").read_text())
         document = yaml.safe_load(text.replace("$$", "$"))
         services = document.get("services") or {"minio": _service_of(document)}
-        self._server, self._jobs = services.pop("minio"), services
+        self._server = services.pop("minio")
+        self._jobs = services
         if "certificates" in document.get("volumes", ()):
             self._issue_certificate()
         self.container = self._container("minio", self._server)
@@ -48,7 +50,8 @@ class Setup:
             environ |= {"MINIO_ADDRESS": f":{ports['9000']}", "MINIO_CONSOLE_ADDRESS": f":{ports['9001']}"}
 
     def _issue_certificate(self) -> None:
-        authority, volume = Authority.issue(self._folder), self._folder / "certificates"
+        authority = Authority.issue(self._folder)
+        volume = self._folder / "certificates"
         volume.mkdir()
         shutil.copy(authority.certificate, volume / "public.crt")
         Path(shutil.copy(authority.key, volume / "private.key")).chmod(0o600)
@@ -68,7 +71,8 @@ class Setup:
     @contextmanager
     def up(self) -> Iterator[None]:
         """Start the server, run its hooks, wait until it is healthy, and run the jobs."""
-        server, container = self._server, self.container
+        server = self._server
+        container = self.container
         with container.serving(_words(server.get("command")), _words(server.get("entrypoint"))):
             for hook in server.get("post_start", ()):
                 _succeed(container, _words(hook["command"]))

@@ -126,4 +126,5 @@ class Keys:
     """The key pair that the scripts give to a user or a service account."""
 
     def __init__(self, access_key: str) -> None:
-        self.access_key, self.secret_key = access_key, secret_of(access_key)
+        self.access_key = access_key
+        self.secret_key = secret_of(access_key)

@@ -53,7 +53,8 @@ def writing(folder: str) -> dict[str, Any]:
 
 def new_user(server: ServerProcess, *statements: dict[str, Any]) -> KeyPair:
     """A user, with a policy of its name if there are statements."""
-    name, iam = f"user{next(_numbers)}", connect(server.url, "iam", FIRST)
+    name = f"user{next(_numbers)}"
+    iam = connect(server.url, "iam", FIRST)
     iam.create_user(UserName=name)
     key = iam.create_access_key(UserName=name)["AccessKey"]
     if statements:
@@ -212,8 +213,10 @@ def test_deny_of_admin_action_also_applies_to_iam(server: ServerProcess) -> None
 
 
 def test_each_admin_action_allows_its_call_and_its_deny_refuses_it(server: ServerProcess) -> None:
-    user, other = new_user(server, {"Action": "kms:*"}), new_user(server).user
-    admin, caller = minio_admin(server.url), minio_admin(server.url, user)
+    user = new_user(server, {"Action": "kms:*"})
+    other = new_user(server).user
+    admin = minio_admin(server.url)
+    caller = minio_admin(server.url, user)
     calls: list[tuple[str, Callable[[], Any]]] = [
         ("CreateUser", lambda: caller.user_add("delegated", "secret-of-delegated")),
         ("CreateUser", lambda: caller.user_add("delegated", "another-secret")),
@@ -257,7 +260,9 @@ def test_single_admin_action_gives_no_key_of_the_root_user(server: ServerProcess
 def test_console_has_administration_for_console_admin(
     server: ServerProcess, policy: str, status: int
 ) -> None:
-    user, other, url = new_user(server), new_user(server).user, server.console
+    user = new_user(server)
+    other = new_user(server).user
+    url = server.console
     minio_admin(server.url).policy_set(policy, user=user.user)
     with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
         console.post("/sign-in", data={"access_key": user.access_key, "secret_key": user.secret_key})

@@ -92,7 +92,8 @@ def test_chosen_access_key_cannot_be_that_of_another(scene):
 
 @pytest.mark.ci
 def test_upload_does_not_get_the_rights_of_the_next_owner_of_its_key(scene):
-    user, pair = scene.user(), {"access_key": scene.name(), "secret_key": "secret-of-key"}
+    user = scene.user()
+    pair = {"access_key": scene.name(), "secret_key": "secret-of-key"}
     url = presigned(f"{scene.url}/lake/late", scene.service_account(user, **pair), "PUT")
     with closing(HTTPConnection(scene.url.removeprefix("http://"), timeout=PATIENCE)) as connection:
         headers = {"Content-Length": "4", "Expect": "100-continue"}
@@ -129,7 +130,8 @@ def test_disabled_user_loses_its_stream_and_its_presigned_urls(scene):
 @pytest.mark.ci
 def test_stream_ends_when_its_presigned_url_expires(scene):
     def listen():
-        url, deadline = presigned(f"{scene.url}/lake?{ALL_CREATED}", FIRST, seconds=2), monotonic() + PATIENCE
+        url = presigned(f"{scene.url}/lake?{ALL_CREATED}", FIRST, seconds=2)
+        deadline = monotonic() + PATIENCE
         with httpx.stream("GET", url, trust_env=False, timeout=PATIENCE) as reply:
             assert all(monotonic() < deadline for _ in reply.iter_raw())
         return reply.status_code == 200
@@ -152,7 +154,8 @@ def test_deny_of_the_list_of_buckets_refuses_listening_to_all(scene):
 
 @pytest.mark.ci
 def test_anonymous_listener_gets_no_metadata_and_ends_with_public_access(scene):
-    s3, bucket = connect(scene.url, "s3", FIRST), scene.name()
+    s3 = connect(scene.url, "s3", FIRST)
+    bucket = scene.name()
     s3.create_bucket(Bucket=bucket)
     s3.delete_public_access_block(Bucket=bucket)
     s3.put_bucket_policy(Bucket=bucket, Policy=policy({**allow("s3:List*", bucket), "Principal": "*"}))

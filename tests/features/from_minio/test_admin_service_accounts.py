@@ -51,7 +51,8 @@ def test_user_adds_lists_and_removes_its_own_key(scene):
 
 
 def test_root_key_administers_unless_it_has_a_policy(scene):
-    full, narrow = scene.service_account(FIRST), scene.service_account(FIRST, policy=READ)
+    full = scene.service_account(FIRST)
+    narrow = scene.service_account(FIRST, policy=READ)
     assert (scene.write(full), scene.read(narrow), scene.write(narrow)) == (ALLOWED, ALLOWED, DENIED)
     assert info(scene, full)["parentUser"] == FIRST.access_key
     listed = json.loads(scene.root.list_service_account(FIRST.access_key))["accounts"]
@@ -63,10 +64,8 @@ def test_root_key_administers_unless_it_has_a_policy(scene):
 def test_restricted_callers_cannot_add_or_widen_keys(scene):
     user = scene.user(allow("iam:*"))
     everything = json.loads(policy(allow("s3:*"), {"Effect": "Allow", "Action": "admin:*"}))
-    narrow, expiring = (
-        scene.service_account(user, policy=everything),
-        scene.service_account(user, expiration=LATER),
-    )
+    narrow = scene.service_account(user, policy=everything)
+    expiring = scene.service_account(user, expiration=LATER)
     callers = (
         narrow,
         expiring,
@@ -82,14 +81,16 @@ def test_restricted_callers_cannot_add_or_widen_keys(scene):
 
 @pytest.mark.ci
 def test_permissions_boundary_limits_own_keys(scene):
-    user, boundary = scene.user(), "arn:aws:iam::aws:policy/read-only"
+    user = scene.user()
+    boundary = "arn:aws:iam::aws:policy/read-only"
     scene.iam.put_user_permissions_boundary(UserName=user.user, PermissionsBoundary=boundary)
     assert admin_error(minio_admin(scene.url, user).add_service_account).startswith(DENIED)
 
 
 @pytest.mark.ci
 def test_user_cannot_see_or_remove_keys_of_others(scene):
-    other, client = scene.user(), minio_admin(scene.url, scene.user())
+    other = scene.user()
+    client = minio_admin(scene.url, scene.user())
     for key in (scene.service_account(other), scene.service_account(FIRST)):
         assert admin_error(client.get_service_account, key.access_key).startswith(DENIED)
         assert admin_error(client.delete_service_account, key.access_key).startswith(DENIED)
@@ -104,11 +105,13 @@ def test_first_key_of_a_user_is_not_a_service_account(scene):
 
 
 def test_same_pair_can_be_added_again_and_another_secret_is_refused(scene):
-    user, pair = scene.user(), {"access_key": scene.name(), "secret_key": "secret-of-key"}
+    user = scene.user()
+    pair = {"access_key": scene.name(), "secret_key": "secret-of-key"}
     key = scene.service_account(user, **pair, policy=READ)
     session = request_session(scene.url, key)
     assert scene.service_account(user, **pair, policy=READ) == key
-    client, other = minio_admin(scene.url, user), {**pair, "secret_key": "secret-of-other"}
+    client = minio_admin(scene.url, user)
+    other = {**pair, "secret_key": "secret-of-other"}
     for error in (
         admin_error(client.add_service_account, **other),
         admin_error(scene.root.add_service_account, **pair),
@@ -182,5 +185,6 @@ def test_mc_shows_the_server_and_our_command_for_other_calls(scene, tmp_path):
 @pytest.mark.system
 def test_mc_lists_own_keys_of_user_who_may_not_list_users(scene, tmp_path):
     user = scene.user()
-    key, mc = scene.service_account(user), Mc(tmp_path, scene.url, user.access_key, user.secret_key)
+    key = scene.service_account(user)
+    mc = Mc(tmp_path, scene.url, user.access_key, user.secret_key)
     assert key.access_key in mc("admin", "accesskey", "ls", "s3")

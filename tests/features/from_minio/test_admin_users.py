@@ -57,7 +57,8 @@ def test_add_user_again_ends_sessions_only_with_new_secret(scene):
 
 
 def test_failed_add_user_leaves_no_user(scene):
-    taken, name = scene.service_account(scene.user()).access_key, scene.name()
+    taken = scene.service_account(scene.user()).access_key
+    name = scene.name()
     assert admin_error(scene.root.user_add, name, "short").startswith("400 XMinioAdminInvalidSecretKey")
     assert admin_error(scene.root.user_add, "a b", "long-enough").startswith(
         "400 XMinioAdminInvalidAccessKey"
@@ -79,7 +80,8 @@ def test_add_user_refuses_name_that_differs_only_in_case(scene):
 @pytest.mark.ci
 def test_disabled_user_stops_its_keys_and_enabled_user_restores_their_states(scene):
     user = scene.user()
-    on, off = scene.service_account(user), scene.service_account(user)
+    on = scene.service_account(user)
+    off = scene.service_account(user)
     scene.root.update_service_account(access_key=off.access_key, status="off")
     session = request_session(scene.url, on)
     assert {scene.read(pair) for pair in (user, on, session)} == {ALLOWED}
@@ -104,7 +106,8 @@ def test_add_user_enables_user_and_its_first_key(scene):
 
 
 def test_removed_user_leaves_no_keys_rights_or_memberships(scene):
-    user, group = scene.user(), scene.name()
+    user = scene.user()
+    group = scene.name()
     key = scene.service_account(user)
     scene.root.group_add(group, [user.user])
     scene.root.user_remove(user.user)
@@ -117,7 +120,8 @@ def test_removed_user_leaves_no_keys_rights_or_memberships(scene):
 
 @pytest.mark.ci
 def test_list_shows_users_of_iam_and_of_the_configuration(scene):
-    name, group = scene.name(), scene.name()
+    name = scene.name()
+    group = scene.name()
     scene.iam.create_user(UserName=name)
     scene.iam.attach_user_policy(UserName=name, PolicyArn="arn:aws:iam::aws:policy/read-only")
     scene.iam.put_user_policy(UserName=name, PolicyName="more", PolicyDocument=json.dumps(READ))
@@ -136,7 +140,9 @@ def test_secret_keys_of_the_configuration_cannot_be_changed(scene):
 
 @pytest.mark.ci
 def test_disabled_group_grants_nothing_and_its_denies_hold(scene):
-    member, reader, group = scene.user(), scene.user(), scene.name()
+    member = scene.user()
+    reader = scene.user()
+    group = scene.name()
     scene.iam.delete_user_policy(UserName=reader.user, PolicyName="rights")
     for _ in range(2):
         scene.root.group_add(group, [member.user, reader.user])
@@ -163,7 +169,8 @@ def test_group_with_missing_user_is_not_created(scene):
 
 @pytest.mark.ci
 def test_callers_without_rights_are_refused(scene):
-    user, other = scene.user(), scene.user()
+    user = scene.user()
+    other = scene.user()
     limited = scene.service_account(scene.user(allow("iam:*")), policy=json.loads(policy(allow("s3:*"))))
     for caller in (user, SECOND, limited, request_session(scene.url, FIRST)):
         client = minio_admin(scene.url, caller)
@@ -183,7 +190,8 @@ def test_callers_without_rights_are_refused(scene):
 
 
 def test_denies_and_conditions_of_an_administrator_hold(scene):
-    other, name = scene.user(), scene.name()
+    other = scene.user()
+    name = scene.name()
     here = {**deny("iam:CreateAccessKey"), "Condition": {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}}
     plain = {**deny("iam:UpdateAccessKey"), "Condition": {"Bool": {"aws:SecureTransport": "false"}}}
     client = minio_admin(scene.url, scene.user(allow("iam:*"), here, plain, deny("iam:DeleteUser")))
@@ -236,7 +244,8 @@ def test_presigned_url_is_not_an_admin_call(scene):
 
 @pytest.mark.ci
 def test_bucket_named_minio_keeps_its_keys_and_admin_calls_name_it(scene):
-    s3, key = connect(scene.url, "s3", FIRST), {"Bucket": "minio", "Key": "admin/v3/groups"}
+    s3 = connect(scene.url, "s3", FIRST)
+    key = {"Bucket": "minio", "Key": "admin/v3/groups"}
     s3.create_bucket(Bucket="minio")
     try:
         s3.put_object(**key, Body=b"data")
@@ -270,7 +279,8 @@ def test_refused_caller_causes_no_decryption(scene):
 
 @pytest.mark.ci
 def test_restored_backup_has_disabled_user_and_the_log_has_the_calls(tmp_path):
-    old, new = encrypting_server(tmp_path / "old"), encrypting_server(tmp_path / "new")
+    old = encrypting_server(tmp_path / "old")
+    new = encrypting_server(tmp_path / "new")
     try:
         root = minio_admin(old.start().url)
         root.user_add("ann", "secret-of-ann")

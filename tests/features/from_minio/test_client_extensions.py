@@ -231,7 +231,8 @@ def stored_state(ask):
 
 
 def check_results(ask, names):
-    before, results = stored_state(ask), documented_results()
+    before = stored_state(ask)
+    results = documented_results()
     for name in names:
         for request in REQUESTS[name]:
             answer = ask(*request[:4])
@@ -292,7 +293,8 @@ def test_replica_of_minio_keeps_its_id_and_time(ask):
     "denied", ["s3:DeleteObject", "s3:ReplicateDelete", "s3:PutObject", "s3:ReplicateObject"]
 )
 def test_replica_of_minio_needs_the_rights_of_a_replica(server, ask, denied):
-    iam, name = connect(server.url, "iam", FIRST), denied.removeprefix("s3:")
+    iam = connect(server.url, "iam", FIRST)
+    name = denied.removeprefix("s3:")
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=policy(allow("s3:*"), deny(denied)))
     key = iam.create_access_key(UserName=name)["AccessKey"]

@@ -86,7 +86,8 @@ def test_older_key_with_two_slashes_can_be_read_and_deleted(server):
 
 
 def test_upload_with_acl_passes_ownership_and_public_access_block(server):
-    s3, name = server.s3, server.bucket(ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
+    s3 = server.s3
+    name = server.bucket(ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
     s3.put_public_access_block(Bucket=name, PublicAccessBlockConfiguration={"BlockPublicAcls": True})
     s3.put_object(Bucket=name, Key="unique-key", ACL="public-read")
     assert server.rows("SELECT acl FROM current WHERE CAST(key AS TEXT) = 'unique-key'") == [(None,)]
@@ -144,7 +145,8 @@ def test_website_does_not_evade_a_deny(server, bucket):
 
 
 def test_jobs_use_the_stored_keys_and_set_no_grant(server):
-    name, jobs = server.bucket("a"), server.jobs
+    name = server.bucket("a")
+    jobs = server.jobs
     copy = {"S3PutObjectCopy": {"TargetResource": arn(name), "TargetKeyPrefix": "/to"}}
     assert jobs.outcomes(copy, jobs.manifest([(name, "/a")])) == {"/a": ""}
     assert server.keys(name) == ["a", "to/a"]
@@ -230,7 +232,8 @@ def test_root_user_with_slashes_works_with_all_clients(tmp_path):
         console = console_of(server, ROOT)
         assert all(console.get(path).is_success for path in (f"/buckets/{bucket.name}", "/users"))
         console.close()
-        mc, secret = Mc(tmp_path / "mc", server.url, ROOT.access_key, ROOT.secret_key), secrets.token_hex(8)
+        mc = Mc(tmp_path / "mc", server.url, ROOT.access_key, ROOT.secret_key)
+        secret = secrets.token_hex(8)
         mc("admin", "info", "s3")
         mc("admin", "user", "add", "s3", "anna", secret)
         mc(

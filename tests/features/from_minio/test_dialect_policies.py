@@ -31,7 +31,8 @@ class Store:
     """A server that got the dialect after the user ``earlier`` and the policy of the bucket ``earlier``."""
 
     def __init__(self, server: ServerProcess) -> None:
-        self.server, self._numbers = server, count()
+        self.server = server
+        self._numbers = count()
 
     def client(self, service: str = "s3", pair: Any = FIRST) -> Any:
         if pair is None:
@@ -39,7 +40,8 @@ class Store:
         return connect(self.server.url, service, pair)
 
     def user(self, *statements: dict[str, Any], by: str = "iam", name: str = "") -> KeyPair:
-        name, admin = name or f"user-{next(self._numbers)}", minio_admin(self.server.url)
+        name = name or f"user-{next(self._numbers)}"
+        admin = minio_admin(self.server.url)
         if by == "iam":
             iam = self.client("iam")
             iam.create_user(UserName=name)
@@ -116,7 +118,8 @@ def test_deny_of_stored_bucket_policy_covers_the_null_version(store: Store) -> N
 def test_bucket_policy_for_everyone_is_not_about_users(store: Store) -> None:
     store.bucket(*public_except_private("site"), name="site")
     store.client().put_object(Bucket="site", Key="open")
-    reader, stranger = store.user(allow("s3:GetObject", "site/*")), store.user(allow("s3:*", "data/*"))
+    reader = store.user(allow("s3:GetObject", "site/*"))
+    stranger = store.user(allow("s3:*", "data/*"))
     results = [
         [
             outcome(store.client(pair=caller).get_object, Bucket="site", Key=key)
@@ -139,7 +142,8 @@ def test_bucket_policy_in_minios_spelling_is_stored_as_it_was_put(store: Store) 
         allow("s3:HeadBucket", "odd", Sid="a", Principal={"AWS": ["unknown"]}),
         deny("s3:GetObject", "odd/${aws:username}/*", "odd/private", **EVERYONE),
     ]
-    text, s3 = " " + json.dumps({"ID": "", "version": "2012-10-17", "statement": statements}), store.client()
+    text = " " + json.dumps({"ID": "", "version": "2012-10-17", "statement": statements})
+    s3 = store.client()
     s3.create_bucket(Bucket="odd")
     s3.put_bucket_policy(Bucket="odd", Policy=text)
     assert s3.get_bucket_policy(Bucket="odd")["Policy"] == text
@@ -193,7 +197,8 @@ def test_list_of_buckets_has_only_usable_ones_on_each_page(store: Store) -> None
 
 def test_anonymous_upload_in_parts_needs_the_bucket_policy(store: Store) -> None:
     store.bucket(allow("s3:PutObject", "inbox/new/*", **EVERYONE), name="inbox")
-    s3, named = store.client(pair=None), {"Bucket": "inbox", "Key": "new/a"}
+    s3 = store.client(pair=None)
+    named = {"Bucket": "inbox", "Key": "new/a"}
     assert outcome(s3.create_multipart_upload, Bucket="inbox", Key="old") == DENIED
     named["UploadId"] = s3.create_multipart_upload(**named)["UploadId"]
     etag = s3.upload_part(**named, PartNumber=1, Body=b"data")["ETag"]

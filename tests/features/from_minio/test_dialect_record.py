@@ -11,7 +11,8 @@ from tests.support.server import ServerProcess
 from tests.support.status_client import call
 
 pytestmark = pytest.mark.full
-MINIO, IF_NEW = {"dialect": "minio"}, {"new_store_dialect": "minio"}
+MINIO = {"dialect": "minio"}
+IF_NEW = {"new_store_dialect": "minio"}
 LEVEL = "SELECT feature_level FROM state"
 
 

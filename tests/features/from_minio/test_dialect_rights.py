@@ -49,7 +49,8 @@ def sides(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Table]]:
         ours = ServerProcess(folder / "bleepstore", settings={"server": {"dialect": "minio"}}).start()
         stack.callback(ours.kill)
         for url in (theirs.url, ours.url):
-            s3, admin = connect(url, "s3", FIRST), minio_admin(url)
+            s3 = connect(url, "s3", FIRST)
+            admin = minio_admin(url)
             for bucket in ("data", "closed", "public"):
                 s3.create_bucket(Bucket=bucket)
             s3.put_bucket_versioning(Bucket="data", VersioningConfiguration={"Status": "Enabled"})
@@ -95,7 +96,8 @@ def test_bucket_policy_gives_the_same_rights(sides: list[Table], statements: lis
 
 def admin_calls(url: str) -> set[str]:
     """The calls that the user ``probe`` may make."""
-    root, admin = minio_admin(url), minio_admin(url, PROBE)
+    root = minio_admin(url)
+    admin = minio_admin(url, PROBE)
     root.group_add("team", ["other"])
     key = json.loads(minio_admin(url, Keys("other")).add_service_account())["credentials"]["accessKey"]
     calls = {

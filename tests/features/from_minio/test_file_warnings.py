@@ -8,7 +8,8 @@ from tests.support.server import ServerProcess
 
 
 def test_server_logs_warnings_about_env_file_and_key_file(tmp_path: Path) -> None:
-    env_file, password = tmp_path / "minio.env", tmp_path / "password"
+    env_file = tmp_path / "minio.env"
+    password = tmp_path / "password"
     env_file.write_text(
         f'MINIO_ROOT_USER=\u201cadmin\u201d\nMINIO_ROOT_PASSWORD_FILE={password}\nA="hush" # old\n', "utf-16"
     )

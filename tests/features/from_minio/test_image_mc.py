@@ -212,7 +212,8 @@ def test_local_can_publish_in_place_of_bitnami(sides, container):
 def test_local_has_the_keys_of_the_server_but_publishes_nothing(tmp_path):
     """The server has a region and HTTPS, which ``mc`` must find itself."""
     container = Container(tmp_path, {**ROOT_USER, "MINIO_SITE_REGION": "eu-north-1"}, target="minio")
-    authority, certificates = Authority.issue(tmp_path), container.mount("/root/.minio/certs")
+    authority = Authority.issue(tmp_path)
+    certificates = container.mount("/root/.minio/certs")
     shutil.copy(authority.certificate, certificates / "public.crt")
     shutil.copy(authority.key, certificates / "private.key")
     assert "No `minio server`" in container.execute("mc", "ls", "local").stderr

@@ -84,7 +84,8 @@ def test_health_checks_follow_the_server(tmp_path):
 
 
 def test_health_checks_work_with_tls(tmp_path):
-    container, authority = Container(tmp_path, KEYS), Authority.issue(tmp_path)
+    container = Container(tmp_path, KEYS)
+    authority = Authority.issue(tmp_path)
     (container.root / "certs").mkdir()
     shutil.copy(authority.certificate, container.root / "certs/public.crt")
     shutil.copy(authority.key, container.root / "certs/private.key")

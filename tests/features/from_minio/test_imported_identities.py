@@ -106,7 +106,8 @@ def moved(tmp_path):
     ],
 )
 def test_old_keys_read_the_same_files_as_at_minio(recorded, release, moved, tmp_path):
-    data, volume = tmp_path / "data", recorded / release
+    data = tmp_path / "data"
+    volume = recorded / release
     output = run("import", data, volume, "--json", status=1, environ=ROOT_KEYS)
     assert kinds(output) == NOT_CARRIED_OVER
     stored = iam_documents(data)
@@ -186,10 +187,8 @@ def test_encrypted_users_are_reported_until_the_key_of_the_kms_is_set(recorded, 
 
 @pytest.mark.full
 def test_killed_import_leaves_no_user_without_its_denies_and_continues(recorded, tmp_path):
-    server, then = (
-        ServerProcess(tmp_path / "server", accounts=[MINIO_ROOT]),
-        [recorded / "2025-01-20", "--json"],
-    )
+    server = ServerProcess(tmp_path / "server", accounts=[MINIO_ROOT])
+    then = [recorded / "2025-01-20", "--json"]
     Command(server, "import", then=then, prelude=KILL_AT_SECOND_USER).finish(-signal.SIGKILL)
     try:
         assert (readable(server.start(), "ann"), readable(server, "bob")) == (FILES, [])
@@ -201,7 +200,8 @@ def test_killed_import_leaves_no_user_without_its_denies_and_continues(recorded,
 
 @pytest.mark.full
 def test_dry_run_and_selected_buckets_import_no_identities(recorded, tmp_path):
-    data, volume = tmp_path / "data", recorded / "2025-01-20"
+    data = tmp_path / "data"
+    volume = recorded / "2025-01-20"
     expected = {name: kind.replace("disabled", "to disable") for name, kind in NOT_CARRIED_OVER.items()}
     del expected["user zoë"]  # only IAM checks access keys
     dry_run = ("import", data, volume, "--json", "--dry-run")
@@ -259,7 +259,8 @@ class PlainVolume:
 
 
 def write_faulty_volume(root: Path) -> Path:
-    volume, deny = PlainVolume(root), policy("Deny", "private/*")
+    volume = PlainVolume(root)
+    deny = policy("Deny", "private/*")
     policies = {
         "deny": deny,
         "exact": policy("Deny", "private/a"),
@@ -337,7 +338,8 @@ def test_import_into_running_server_disables_what_it_cannot_carry_over(tmp_path)
 
 @pytest.mark.full
 def test_server_that_started_without_key_file_uses_the_one_of_the_import(tmp_path):
-    server, volume = ServerProcess(tmp_path / "server").start(), PlainVolume(tmp_path / "volume")
+    server = ServerProcess(tmp_path / "server").start()
+    volume = PlainVolume(tmp_path / "volume")
     try:
         volume.user("app")
         assert "2 identities imported: clean" in Command(server, "import", then=[volume.root]).finish()
@@ -360,7 +362,8 @@ def test_unreadable_group_with_a_deny_disables_all_users(tmp_path):
 
 @pytest.mark.full
 def test_import_without_the_key_file_of_existing_users_adds_none(tmp_path):
-    volume, data = PlainVolume(tmp_path / "volume"), tmp_path / "data"
+    volume = PlainVolume(tmp_path / "volume")
+    data = tmp_path / "data"
     volume.user("first")
     run("import", data, volume.root, environ={"BLEEPSTORE_AUTH_KEY_FILE": str(tmp_path / "elsewhere")})
     volume.user("second")
@@ -372,7 +375,8 @@ def test_import_without_the_key_file_of_existing_users_adds_none(tmp_path):
 @pytest.mark.full
 @pytest.mark.system
 def test_user_imported_on_one_node_reads_from_another(tmp_path):
-    volume, key_file = PlainVolume(tmp_path / "volume"), tmp_path / "users.key"
+    volume = PlainVolume(tmp_path / "volume")
+    key_file = tmp_path / "users.key"
     volume.user("app")
     key_file.write_text("k" * 64)
     key_file.chmod(0o600)

@@ -57,7 +57,8 @@ def volume(tmp_path_factory):
 def started(directory, *arguments, code=None, **options):
     server = replicating_server(directory, *arguments, **options)
     if code:
-        server.code, server.prelude = code, ""
+        server.code = code
+        server.prelude = ""
     try:
         yield server.start()
     finally:
@@ -85,7 +86,8 @@ def import_into(server, volume, bucket):
 
 
 def test_operations_accept_imported_ids(server, volume):
-    s3, key = server.s3, {"Bucket": "operations", "Key": "k"}
+    s3 = server.s3
+    key = {"Bucket": "operations", "Key": "k"}
     first, marker, parts, last = import_into(server, volume, "operations")
     assert server.rows(LEVEL) == [(13,)]
     for version, size in ((first, 1), (parts, 200_000), (last, 3)):
@@ -122,7 +124,8 @@ def id_of(bucket):
 
 @pytest.mark.full
 def test_later_rule_sends_imported_versions_with_their_ids_and_their_changes(server, volume):
-    s3, ids = server.s3, import_into(server, volume, "source")
+    s3 = server.s3
+    ids = import_into(server, volume, "source")
     put_rules(s3, "source", rule(versioned_bucket(s3, "copy", ObjectLockEnabledForBucket=True)))
     wait_until_sent(server, "source")
     assert exact_histories(s3, "copy") == exact_histories(s3, "source")
@@ -198,7 +201,8 @@ def test_imported_versions_stay_the_same_through_rekey_backup_and_salvage(volume
         assert "3 versions rewritten" in first.run("rekey")
         first.run("backup", then=[tmp_path / "backup"])
         first.stop()
-        data, damaged = first.directory / "data", tmp_path / "restored"
+        data = first.directory / "data"
+        damaged = tmp_path / "restored"
         shutil.rmtree(data)
         first.run("restore", then=[tmp_path / "backup"])
         data.rename(damaged)

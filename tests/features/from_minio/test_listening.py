@@ -261,7 +261,8 @@ def test_example_for_minio_py_prints_the_keys_below_its_prefix(server, s3):
     wait_for(lambda: watch_rows(server) == 0, "the end of earlier watches")
     client = Minio(server.url.removeprefix("http://"), FIRST.access_key, FIRST.secret_key, secure=False)
     s3.create_bucket(Bucket="photos")
-    keys, printed = ("old/a", "new/b"), []
+    keys = ("old/a", "new/b")
+    printed = []
     with ThreadPoolExecutor(1) as threads:
         program = threads.submit(exec, example("python"), {"client": client, "print": printed.append})
         try:
@@ -278,7 +279,9 @@ def test_example_for_minio_py_prints_the_keys_below_its_prefix(server, s3):
 
 @pytest.mark.system
 def test_mc_watches_and_mirrors(server, s3, bucket, tmp_path):
-    mc, mirror, output = Mc(tmp_path, server.url), tmp_path / "mirror", tmp_path / "output"
+    mc = Mc(tmp_path, server.url)
+    mirror = tmp_path / "mirror"
+    output = tmp_path / "output"
     mirror.mkdir()
     lines = example("sh").replace("./photos", str(mirror)).replace("s3/photos", f"s3/{bucket}").splitlines()
     commands = [["--json", *line.split()[1:]] for line in lines]
@@ -309,7 +312,8 @@ def test_mc_watches_and_mirrors(server, s3, bucket, tmp_path):
 @pytest.mark.system
 def test_mc_mirrors_all_buckets_to_another_server(tmp_path):
     with ExitStack() as stack:
-        source, target = ServerProcess(tmp_path / "source"), ServerProcess(tmp_path / "target")
+        source = ServerProcess(tmp_path / "source")
+        target = ServerProcess(tmp_path / "target")
         for server in (source, target):
             stack.callback(server.kill)
             server.start()
@@ -318,7 +322,8 @@ def test_mc_mirrors_all_buckets_to_another_server(tmp_path):
         command = [mc.path, "mirror", "--watch", "s3", "other"]
         stack.callback(stack.enter_context(subprocess.Popen(command, env=mc.environ)).kill)
         wait_for(lambda: watch_rows(source), "the listener")
-        s3, copy = connect(source.url, "s3", FIRST), connect(target.url, "s3", FIRST)
+        s3 = connect(source.url, "s3", FIRST)
+        copy = connect(target.url, "s3", FIRST)
         s3.create_bucket(Bucket="later")
         wait_for(lambda: not outcome(copy.head_bucket, Bucket="later"), "the bucket")
         s3.put_object(Bucket="later", Key="a", Body=b"x")

@@ -203,7 +203,8 @@ def test_release_0_3_opens_a_store_that_crashed_with_a_listener(tmp_path):
         s3.delete_object(Bucket="bucket", Key="a")
         s3.delete_bucket(Bucket="bucket")
         server.stop()
-        server.code, server.settings = {}, {"upkeep": {"interval": 1}}
+        server.code = {}
+        server.settings = {"upkeep": {"interval": 1}}
         server.prelude = (
             "from bleepstore.sqlite.feature_reads import watch_reads\nfrom bleepstore.upkeep import cleanup\n"
             "expired, expire = watch_reads.SqliteWatchReads.has_expired, cleanup.ExpireWatches\n"

@@ -60,7 +60,8 @@ def put(s3, bucket, key, **more):
 
 
 def new_user(url, *statements):
-    iam, name = connect(url, "iam", FIRST), f"u-{uuid.uuid4().hex}"
+    iam = connect(url, "iam", FIRST)
+    name = f"u-{uuid.uuid4().hex}"
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="rights", PolicyDocument=policy(*statements))
     key = iam.create_access_key(UserName=name)["AccessKey"]

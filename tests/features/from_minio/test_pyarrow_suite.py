@@ -29,7 +29,8 @@ exec '{}' "$@"
 
 def test_s3_tests_of_pyarrow_pass(tmp_path):
     assert (ENVIRONMENT / ".installed").exists(), f"{ENVIRONMENT} is missing: `make client-environments`"
-    container, report = Container(tmp_path, target="minio"), tmp_path / "report.xml"
+    container = Container(tmp_path, target="minio")
+    report = tmp_path / "report.xml"
     container.path("/usr/bin/mc").write_text(MC.format(program("minio", "mc")))
     (tests,) = ENVIRONMENT.glob("lib/*/site-packages/pyarrow/tests")
     command = [

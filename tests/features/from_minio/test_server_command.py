@@ -244,7 +244,9 @@ def test_start_says_whether_backups_at_a_url_have_the_key_file(tmp_path: Path, i
 
 
 def test_key_file_is_left_out_of_folder_backups_and_found_by_serve(tmp_path: Path) -> None:
-    data, backup, restored = tmp_path / "data", tmp_path / "backup", tmp_path / "restored/data"
+    data = tmp_path / "data"
+    backup = tmp_path / "backup"
+    restored = tmp_path / "restored/data"
     with running(tmp_path) as server:
         assert server.log_lines("keep a copy if you back up into a plain folder")
         alice = add_alice(tmp_path)

@@ -13,7 +13,9 @@ from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 
 EMPTY = json.loads(policy())
-ALL, ONLY_READ, NONE = (ALLOWED, ALLOWED), (ALLOWED, DENIED), (DENIED, DENIED)
+ALL = (ALLOWED, ALLOWED)
+ONLY_READ = (ALLOWED, DENIED)
+NONE = (DENIED, DENIED)
 WITHOUT_STATEMENTS = ["{}", '{"Version": "2012-10-17"}', policy(), '{"Statement": null}', "null", " "]
 
 
@@ -97,7 +99,9 @@ def test_keys_of_release_0_4_keep_their_rights_and_it_reads_a_key_without_rights
 @pytest.mark.full
 @pytest.mark.system
 def test_mc_writes_back_each_kind_of_policy_without_a_change(scene, tmp_path):
-    user, mc, file = scene.user(), Mc(tmp_path, scene.url), tmp_path / "policy.json"
+    user = scene.user()
+    mc = Mc(tmp_path, scene.url)
+    file = tmp_path / "policy.json"
     condition = {"Bool": {"aws:SecureTransport": False}, "IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
     of_iam = policy(
         allow(["s3:ListBucket", "s3:GetObject"], "lake/*", "lake") | {"Condition": condition},
@@ -109,7 +113,8 @@ def test_mc_writes_back_each_kind_of_policy_without_a_change(scene, tmp_path):
         add_access_key(scene.url, FIRST, UserName=user.user, PolicyDocument=of_iam): ONLY_READ,
     }
     for key, expected in keys.items():
-        before, named = info(scene, key), ("s3", key.access_key)
+        before = info(scene, key)
+        named = ("s3", key.access_key)
         printed = mc("admin", "user", "svcacct", "info", *named, "--policy")
         in_json = json.dumps(mc.json("admin", "accesskey", "info", *named)[0]["policy"])
         for document in (printed, in_json):

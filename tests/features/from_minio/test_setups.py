@@ -63,7 +63,8 @@ def upload_from_browser(url: str, content: bytes, **headers: str) -> httpx.Respo
 
 
 def milvus(server: Server) -> None:
-    client, key = server.minio("minioadmin", "minioadmin"), "files/insert_log/4511/4512/100/1"
+    client = server.minio("minioadmin", "minioadmin")
+    key = "files/insert_log/4511/4512/100/1"
     if not client.bucket_exists("a-bucket"):
         client.make_bucket("a-bucket")
     client.put_object("a-bucket", key, io.BytesIO(b"vectors"), 7)
@@ -73,7 +74,8 @@ def milvus(server: Server) -> None:
 
 
 def loki(server: Server) -> None:
-    s3, chunk = server.client("logs", "the-secret-of-logs", region="dummy"), "tenant/5f1c/18f2a:18f2b:9c0d"
+    s3 = server.client("logs", "the-secret-of-logs", region="dummy")
+    chunk = "tenant/5f1c/18f2a:18f2b:9c0d"
     assert s3.list_objects_v2(Bucket="rules", Prefix="rules/")["KeyCount"] == 0
     assert refusal(s3.get_object, Bucket="chunks", Key="cluster_seed.json") == "NoSuchKey"
     for key in (chunk, "index/index_20000/1.tsdb.gz"):
@@ -96,7 +98,8 @@ def sail(server: Server) -> None:
 
 
 def plane(server: Server) -> None:
-    s3, key = server.client("tickets", "the-secret-of-tickets"), "workspace/3f2a-Größe.png"
+    s3 = server.client("tickets", "the-secret-of-tickets")
+    key = "workspace/3f2a-Größe.png"
     s3.head_bucket(Bucket="uploads")
     fields = {"Content-Type": "image/png"}
     form = s3.generate_presigned_post("uploads", key, fields, [fields, ["content-length-range", 1, 5]])
@@ -110,7 +113,8 @@ def plane(server: Server) -> None:
 
 def overleaf(server: Server) -> None:
     s3 = server.client("HISTORY_OF_PAPERS_S3_ACCESS_KEY_ID", "SECRET_OF_HISTORY")
-    blob, customer_key = {"Bucket": "blobs", "Key": "123/dek"}, {"SSECustomerAlgorithm": "AES256"}
+    blob = {"Bucket": "blobs", "Key": "123/dek"}
+    customer_key = {"SSECustomerAlgorithm": "AES256"}
     customer_key["SSECustomerKey"] = "k" * 32
     assert refusal(s3.get_object, **blob, **customer_key) == "NoSuchKey"
     s3.put_object(**blob, **customer_key, Body=b"key", IfNoneMatch="*")
@@ -121,7 +125,8 @@ def overleaf(server: Server) -> None:
 
 
 def argo(server: Server) -> None:
-    client, key = server.minio("workflows", "password"), "hello-x7k2p/hello-x7k2p/main.log"
+    client = server.minio("workflows", "password")
+    key = "hello-x7k2p/hello-x7k2p/main.log"
     wait_for(lambda: [bucket.name for bucket in client.list_buckets()] == ["archive", "artifacts"], "buckets")
     client.put_object("artifacts", key, io.BytesIO(b"hello"), 5)
     assert client.stat_object("artifacts", key).size == 5

@@ -238,7 +238,8 @@ def test_damaged_files_are_named_and_no_older_version_becomes_current(volume, se
 def test_store_inside_the_volume_is_refused(volume, tmp_path, store):
     copy = volume.copy(tmp_path)
     (tmp_path / "link").symlink_to(copy)
-    before, done = files(copy), run_command("import", copy / store, copy)
+    before = files(copy)
+    done = run_command("import", copy / store, copy)
     assert (done.returncode, "never writes to its source" in done.stderr) == (2, True)
     assert files(copy) == before
 
@@ -359,7 +360,8 @@ def test_gateway_gets_the_current_versions_and_names_the_rest(volume, server, tm
         with closing(cloud.client()) as client:
             client.create_bucket(Bucket=aws.BUCKET)
         section = aws.settings(cloud, "bleepstore", bucket=aws.BUCKET, region="us-east-1")
-        server.settings, server.environ = {"storage": {"backend": "aws", "aws": section}}, aws.KEYS
+        server.settings = {"storage": {"backend": "aws", "aws": section}}
+        server.environ = aws.KEYS
         output = run_import(server, volume.path, status=1, prelude=WITH_KEYS)
         assert "not copied versioned: older versions" in output
         assert "lose retention and legal hold" in output

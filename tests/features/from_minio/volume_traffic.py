@@ -69,7 +69,9 @@ class Clients:
     MAX_IDLE_SECONDS = 2
 
     def __init__(self, port: int) -> None:
-        self._port, self._local, self._all = port, threading.local(), list[S3Client]()
+        self._port = port
+        self._local = threading.local()
+        self._all = list[S3Client]()
 
     def close(self) -> None:
         for client in self._all:

@@ -72,7 +72,8 @@ def test_add_keeps_the_tag_of_a_concurrent_writer(server, tag):
 
 
 def test_add_without_the_right_to_read_tags_changes_nothing(server, tag):
-    bucket, iam = server.bucket("a"), connect(server.url, "iam", FIRST)
+    bucket = server.bucket("a")
+    iam = connect(server.url, "iam", FIRST)
     iam.create_user(UserName="blind")
     rights = policy(allow("s3:*"), deny("s3:GetObjectTagging", "*"))
     iam.put_user_policy(UserName="blind", PolicyName="rights", PolicyDocument=rights)
@@ -82,7 +83,8 @@ def test_add_without_the_right_to_read_tags_changes_nothing(server, tag):
 
 
 def test_conditions_see_the_existing_and_the_added_tags_together(server, s3, tag):
-    bucket, iam = server.bucket(), connect(server.url, "iam", FIRST)
+    bucket = server.bucket()
+    iam = connect(server.url, "iam", FIRST)
     for key, tags in {"known": "kind=1", "foreign": "other=1", "frozen": "kind=frozen"}.items():
         s3.put_object(Bucket=bucket, Key=key, Tagging=tags)
     conditions = (
@@ -98,7 +100,8 @@ def test_conditions_see_the_existing_and_the_added_tags_together(server, s3, tag
 
 
 def test_header_of_the_job_has_no_effect_in_a_request_of_a_client(server):
-    bucket, s3 = server.bucket(), connect(server.url, "s3", FIRST)
+    bucket = server.bucket()
+    s3 = connect(server.url, "s3", FIRST)
     s3.put_object(Bucket=bucket, Key="a", Tagging="old=1")
     s3.meta.events.register(
         "before-sign.s3", lambda request, **_: request.headers.add_header(ADD_TAGS_HEADER, "true")

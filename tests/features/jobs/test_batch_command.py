@@ -81,7 +81,8 @@ def test_dry_run_lists_the_filtered_objects_and_cancels_the_job(server, s3, batc
 
 
 def test_copy_keeps_the_keys_below_the_folder(server, s3, batch):
-    source, target = server.bucket("a/1"), server.bucket()
+    source = server.bucket("a/1")
+    target = server.bucket()
     batch("copy", f"s3://{source}/a/", "--to", f"s3://{target}/old", "--new-storage-class", "STANDARD_IA")
     assert server.read(target, "old/a/1") == b"a/1"
     assert s3.head_object(Bucket=target, Key="old/a/1")["StorageClass"] == "STANDARD_IA"
@@ -104,7 +105,8 @@ def test_encrypt_changes_the_key(server, s3, batch):
 @pytest.mark.full
 def test_retention_and_legal_hold_lock_objects(server, s3, batch):
     bucket = server.bucket("a", ObjectLockEnabledForBucket=True)
-    source, at = f"s3://{bucket}", {"Bucket": bucket, "Key": "a"}
+    source = f"s3://{bucket}"
+    at = {"Bucket": bucket, "Key": "a"}
     batch("legal-hold", source, "--set", "on")
     batch("retention", source, "--mode", "governance", "--until", "2d")
     head = s3.head_object(**at)

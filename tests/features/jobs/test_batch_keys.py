@@ -87,7 +87,8 @@ def test_delete_with_keys_deletes_exactly_the_literal_keys(
     server, batch, tmp_path, monkeypatch, encoding, end
 ):
     monkeypatch.setattr(job_calls, "MAX_UPLOAD_LINES", 3)
-    bucket, file = server.bucket(*LITERAL, *LOOK_ALIKES), tmp_path / "keys.txt"
+    bucket = server.bucket(*LITERAL, *LOOK_ALIKES)
+    file = tmp_path / "keys.txt"
     file.write_bytes(end.join([*LITERAL, "", LITERAL[0]]).encode(encoding))
     code, output = batch(b"", "delete", f"s3://{bucket}", "--yes", file=str(file))
     assert (code, "6 of 6 objects succeeded" in output) == (0, True), output

@@ -34,7 +34,8 @@ def test_tags_are_replaced_and_deleted_and_a_missing_object_is_in_the_report(ser
 
 
 def test_copy_sets_prefix_metadata_tags_class_acl_and_encryption(server, s3):
-    source, target = server.bucket(ODD, versions=True), server.bucket()
+    source = server.bucket(ODD, versions=True)
+    target = server.bucket()
     older = s3.head_object(Bucket=source, Key=ODD)["VersionId"]
     s3.put_object(Bucket=source, Key=ODD, Body=b"newer", Metadata={"kept": "1"}, Tagging="kept=1")
     copy = {
@@ -115,7 +116,8 @@ def test_encryption_is_changed_for_encrypted_objects(server, s3):
 
 
 def test_deletion_adds_one_marker_and_none_for_a_missing_key(server, s3):
-    bucket, control = server.bucket("a", versions=True), deleting(server.jobs.control_client())
+    bucket = server.bucket("a", versions=True)
+    control = deleting(server.jobs.control_client())
     manifest = server.jobs.manifest(f"{bucket},a\n{bucket},missing\n{bucket},\n".encode())
     outcomes = server.jobs.outcomes(DELETION, manifest, control=control)
     assert outcomes == {"a": "", "missing": "NoSuchKey", "": "InvalidManifestContent"}
@@ -177,7 +179,8 @@ def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes
 
 @pytest.mark.full
 def test_text_of_invalid_manifests_is_not_stored_logged_or_reported(server, s3):
-    secret, bucket = "Top_Secret", server.bucket()
+    secret = "Top_Secret"
+    bucket = server.bucket()
     lines = f'{secret}\n{secret},a\n{bucket},"{secret}\n{bucket},{secret}%FF\n{bucket},a,{secret}\n'.encode()
     s3.put_object(Bucket=REPORTS, Key="lines.gz", Body=gzip.compress(lines), **MODES["s3"])
     manifests = [
@@ -202,7 +205,8 @@ def test_text_of_invalid_manifests_is_not_stored_logged_or_reported(server, s3):
 @pytest.mark.full
 def test_report_has_no_cell_that_a_spreadsheet_runs_and_serves_as_a_manifest(server):
     texts = ["=1+1", "+A1", "-A1", "@A1", "\t=A1", "\r=A1", "a;=A1"]
-    bucket, fields = server.bucket(), ("Bucket", "Key", "VersionId")
+    bucket = server.bucket()
+    fields = ("Bucket", "Key", "VersionId")
     job = server.jobs.create(TAGGING, server.jobs.manifest([(bucket, text, text) for text in texts], fields))
     server.jobs.wait(job)
     (result,) = json.loads(server.read(REPORTS, f"done/job-{job}/manifest.json"))["Results"]

@@ -29,7 +29,8 @@ def test_job_that_is_killed_ten_times_copies_each_object_once(tmp_path, listed):
     server.prelude = SLOW
     try:
         keys = [f"{number:03}" for number in range(300)]
-        source, target = server.start().bucket(*keys), server.bucket(versions=True)
+        source = server.start().bucket(*keys)
+        target = server.bucket(versions=True)
         missing = ["gone"] if listed == "manifest" else []
         objects = (
             server.jobs.manifest([(source, key) for key in missing + keys]) if missing else generated(source)
@@ -63,7 +64,8 @@ def test_gateway_copies_objects_in_the_cloud(tmp_path):
         server = job_server(tmp_path / "gateway", storage=storage)
         server.environ = KEYS
         try:
-            source, target = server.start().bucket("a", "b"), server.bucket()
+            source = server.start().bucket("a", "b")
+            target = server.bucket()
             copy = {"S3PutObjectCopy": {"TargetResource": arn(target)}}
             assert server.jobs.outcomes(copy, generated(source)) == {"a": "", "b": ""}
             assert cloud.client().get_object(Bucket=BUCKET, Key=f"{target}/b")["Body"].read() == b"b"

@@ -43,7 +43,8 @@ ENDLESS = {
 
 def check_other_account(server):
     """The other account's job with the lowest priority is prepared, runs and writes its report."""
-    other_s3, other_control = server.client(SECOND), server.jobs.control_client(SECOND)
+    other_s3 = server.client(SECOND)
+    other_control = server.jobs.control_client(SECOND)
     if not other_s3.list_buckets()["Buckets"]:
         other_s3.create_bucket(Bucket="other")
         other_s3.put_object(Bucket="other", Key="a")
@@ -54,7 +55,8 @@ def check_other_account(server):
 
     def is_complete():
         for call in (other_s3.put_object, other_s3.head_object):
-            begun, used = monotonic(), processor_time(server)
+            begun = monotonic()
+            used = processor_time(server)
             call(Bucket="other", Key="b")
             waits.append(min(monotonic() - begun, processor_time(server) - used))
         return len(waits) >= 10 and server.jobs.describe(job)["Status"] == "Complete"

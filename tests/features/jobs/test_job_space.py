@@ -60,7 +60,8 @@ def test_small_manifest_with_many_tasks_fails_before_the_database_grows(server, 
 
 def test_jobs_share_the_limit_and_a_cancelled_job_makes_room(server):
     manifest = server.jobs.manifest([("abc", "a")] * (FITTING * 2 // 3))
-    first, second = prepared(server, manifest), prepared(server, manifest)
+    first = prepared(server, manifest)
+    second = prepared(server, manifest)
     assert (first["Status"], second["FailureReasons"][0]["FailureCode"]) == (
         "Suspended",
         "TaskStorageExceeded",
@@ -73,7 +74,8 @@ def test_jobs_share_the_limit_and_a_cancelled_job_makes_room(server):
 
 def test_failures_of_ended_jobs_count_and_the_oldest_jobs_are_deleted(server):
     server.s3.put_object(Bucket=REPORTS, Key="long.gz", Body=gzip.compress(b"abc,%s\n" % (b"k" * 1000) * 60))
-    manifest, jobs = server.jobs.inventory(["long.gz"]), []
+    manifest = server.jobs.inventory(["long.gz"])
+    jobs = []
     for _ in range(5):  # each counts a third of the limit
         jobs.append(server.jobs.create(TAGGING, manifest, Report=NO_REPORT))
         assert server.jobs.wait(jobs[-1])["ProgressSummary"]["NumberOfTasksFailed"] == 60

@@ -140,7 +140,8 @@ def test_invalid_job_is_refused(server, operation, more, message):
 
 
 def test_jobs_are_listed_by_status_in_pages_and_have_tags(server):
-    control, tags = server.jobs.control, [{"Key": "team", "Value": "a b"}]
+    control = server.jobs.control
+    tags = [{"Key": "team", "Value": "a b"}]
     jobs = [suspended(server, generated(server.bucket("a")), Tags=tags) for _ in range(3)][::-1]
     query = {"AccountId": ACCOUNT, "JobStatuses": ["Suspended", "New"], "MaxResults": 2}
     first = control.list_jobs(**query)
@@ -210,7 +211,8 @@ def test_job_has_exactly_the_rights_of_its_creator(server, user):
 
 
 def test_job_stops_when_the_key_of_its_creator_is_disabled(server, user):
-    bucket, (control, disable) = server.bucket("a"), user(("*", "*"))
+    bucket = server.bucket("a")
+    (control, disable) = user(("*", "*"))
     job = suspended(server, generated(bucket), control=control)
     disable()
     confirm(server, job)
@@ -227,7 +229,8 @@ CHANGES = {
 
 
 def test_only_the_creator_and_administrators_change_a_job(server, user):
-    (creator, _), (other, _) = user(("*", "*")), user(("*", "*"))
+    (creator, _) = user(("*", "*"))
+    (other, _) = user(("*", "*"))
     administrator, _ = user(("*", "*"), ("bleepstore:*", "*"))
     objects = generated(server.bucket("a"))
     jobs = [
@@ -245,7 +248,8 @@ def test_only_the_creator_and_administrators_change_a_job(server, user):
 
 
 def test_new_user_with_the_name_of_the_creator_gets_neither_its_job_nor_its_token(server, iam, user):
-    objects, name = generated(server.bucket("a")), {"UserName": "twice"}
+    objects = generated(server.bucket("a"))
+    name = {"UserName": "twice"}
     job = suspended(server, objects, control=user(("*", "*"), called="twice")[0], ClientRequestToken="twice")
     (key,) = iam.list_access_keys(**name)["AccessKeyMetadata"]
     iam.delete_access_key(**name, AccessKeyId=key["AccessKeyId"])
@@ -280,8 +284,10 @@ def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirm
 
 
 def test_user_sees_the_keys_only_of_its_own_jobs(server, user):
-    (creator, _), (other, _) = user(("*", "*")), user(("DescribeJob", "*"))
-    job, bodies = suspended(server, generated(server.bucket("secret")), control=creator), []
+    (creator, _) = user(("*", "*"))
+    (other, _) = user(("DescribeJob", "*"))
+    job = suspended(server, generated(server.bucket("secret")), control=creator)
+    bodies = []
 
     def list_tasks(request, **_):
         request.url += "/tasks"

@@ -15,13 +15,15 @@ from tests.support.query_calls import KeyPair, add_access_key, connect, outcome
 from tests.support.waiting import wait_for
 
 S3 = policy(allow("s3:*"))
-READY, CANCELLED = {"RequestedJobStatus": "Ready"}, {"RequestedJobStatus": "Cancelled"}
+READY = {"RequestedJobStatus": "Ready"}
+CANCELLED = {"RequestedJobStatus": "Cancelled"}
 
 
 @pytest.fixture
 def new_key(server):
     """Adds a key to a user who has all rights of S3."""
-    iam, name = connect(server.url, "iam", FIRST), f"user-{secrets.token_hex(4)}"
+    iam = connect(server.url, "iam", FIRST)
+    name = f"user-{secrets.token_hex(4)}"
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="rights", PolicyDocument=S3)
     return lambda **limits: add_access_key(server.url, FIRST, UserName=name, **limits)
@@ -40,7 +42,8 @@ def suspended_job(server, bucket, keys):
 
 
 def test_restricted_key_changes_only_the_jobs_that_it_created(server, new_key):
-    bucket, permanent = server.bucket("a"), new_key()
+    bucket = server.bucket("a")
+    permanent = new_key()
     restricted = new_key(PolicyDocument=S3), new_key(Expiration="2099-01-01T00:00:00Z")
     job = suspended_job(server, bucket, permanent)
     for keys in (*restricted, session_of(server, permanent)):

@@ -59,7 +59,8 @@ def model_server(directory):
 
 def call_admin_api(server, method, path, document=None):
     """A call of the admin API."""
-    url, data = f"{server.url}/_bleepstore/v1{path}", json.dumps(document).encode() if document else None
+    url = f"{server.url}/_bleepstore/v1{path}"
+    data = json.dumps(document).encode() if document else None
     signed = AWSRequest(method, url, data=data, headers={"content-type": "application/json"})
     S3SigV4Auth(Credentials(FIRST.access_key, FIRST.secret_key), "s3", server.region).add_auth(signed)
     with DIRECT.open(urllib.request.Request(url, data, dict(signed.headers), method=method)) as reply:
@@ -68,8 +69,10 @@ def call_admin_api(server, method, path, document=None):
 
 class MixedFeatures:
     def __init__(self, server, seed):
-        self.server, self.chance = server, random.Random(seed)
-        self.main, self.mirror = BucketModel("main"), BucketModel("mirror")
+        self.server = server
+        self.chance = random.Random(seed)
+        self.main = BucketModel("main")
+        self.mirror = BucketModel("mirror")
         self.encrypts_by_default = False
         self.done = []
         for name in ("main", "mirror"):
@@ -109,18 +112,23 @@ class MixedFeatures:
     # steps
 
     def put(self):
-        key, body, mode = self.chance.choice(KEYS), self._body(), self._mode()
+        key = self.chance.choice(KEYS)
+        body = self._body()
+        mode = self._mode()
         reply = self.s3.put_object(Bucket="main", Key=key, Body=body, **MODES[mode])
         self.main.add(key, Version(reply["VersionId"], body, self._encrypts(mode)))
 
     def upload(self):
-        key, body, mode = self.chance.choice(KEYS), self._body(), self._mode()
+        key = self.chance.choice(KEYS)
+        body = self._body()
+        mode = self._mode()
         reply = upload_in_parts(self.server, "main", key, [body], mode)
         self.main.add(key, Version(reply["VersionId"], body, self._encrypts(mode)))
 
     def copy(self):
         """Often onto its own key, so that versions differ only in their annotations."""
-        (source_key, source), mode = self._stored(), self._mode()
+        (source_key, source) = self._stored()
+        mode = self._mode()
         key = self.chance.choice((source_key, self.chance.choice(KEYS)))
         named = {"Bucket": "main", "Key": source_key, "VersionId": source.id}
         reply = self.s3.copy_object(
@@ -157,7 +165,9 @@ class MixedFeatures:
         self.s3.put_object_tagging(Bucket="main", Key=key, VersionId=version.id, Tagging=tagging)
 
     def annotate(self):
-        (key, version), name, text = self._object(), self.chance.choice("xy"), b"%d" % len(self.done)
+        (key, version) = self._object()
+        name = self.chance.choice("xy")
+        text = b"%d" % len(self.done)
         annotation = {"Bucket": "main", "Key": key, "AnnotationName": name, "AnnotationPayload": text}
         if version.is_held:
             with refused(403, "AccessDenied"):
@@ -199,12 +209,14 @@ class MixedFeatures:
         folder = self.server.directory / f"files-{len(self.done)}"
         files = {key: self._body() for key in self.chance.sample(KEYS, 2)}
         for key, body in files.items():
-            path, date = folder / "main" / key, time.time() - self.chance.choice((YEAR, 0.5))
+            path = folder / "main" / key
+            date = time.time() - self.chance.choice((YEAR, 0.5))
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(body)
             os.utime(path, (date, date))
         self.server.run("import", then=[folder, "--overwrite"])
-        latest, before = self._latest_ids(), self.main.objects
+        latest = self._latest_ids()
+        before = self.main.objects
         for key, body in files.items():
             if key in before and before[key].id == latest[key]:
                 assert before[key].body == body
@@ -233,7 +245,8 @@ class MixedFeatures:
         self._object()
         objects = self.main.objects
         prefix = self.chance.choice(sorted(objects))[0]
-        keys, tags = [key for key in objects if key.startswith(prefix)], [{"Key": "job", "Value": "yes"}]
+        keys = [key for key in objects if key.startswith(prefix)]
+        tags = [{"Key": "job", "Value": "yes"}]
         copy = {"TargetResource": arn("main"), "MetadataDirective": "REPLACE", "NewObjectTagging": tags}
         operation = self.chance.choice(({"S3PutObjectTagging": {"TagSet": tags}}, {"S3PutObjectCopy": copy}))
         chosen = generated("main", KeyNameConstraint={"MatchAnyPrefix": [prefix]})
@@ -246,7 +259,8 @@ class MixedFeatures:
 
     def backup_and_restore(self):
         """A write after the backup is gone after the restore."""
-        server, backup = self.server, self.server.directory / f"backup-{len(self.done)}"
+        server = self.server
+        backup = self.server.directory / f"backup-{len(self.done)}"
         server.run("backup", then=[backup])
         self.s3.put_object(Bucket="main", Key=self.chance.choice(KEYS), Body=b"after the backup")
         assert server.stop() == 0
@@ -256,12 +270,14 @@ class MixedFeatures:
         server.start()
 
     def undo(self):
-        moment, prefix = self.chance.choice(self.main.moments), self.chance.choice(("", "", "d/"))
+        moment = self.chance.choice(self.main.moments)
+        prefix = self.chance.choice(("", "", "d/"))
         request = {"to": moment.time.isoformat(), "prefix": prefix, "dry_run": False}
         done = call_admin_api(self.server, "POST", "/buckets/main/undo", request)
         assert (done["undated"], done["restored_undated"], done["newer"], done["stopped"]) == (0, 0, 0, None)
         assert done["lost"] <= len(moment.lost_keys)
-        before, changes = self.main.latest, 0
+        before = self.main.latest
+        changes = 0
         for key, version_id in self._latest_ids().items():
             if version_id != before[key].id:
                 assert key.startswith(prefix)
@@ -270,7 +286,8 @@ class MixedFeatures:
                 assert (source is not None) == (key in self._listed("main")), key
                 self.main.add(key, source.copy(version_id) if source else Version(version_id, None))
         assert changes == done["restored"] + done["deleted"]
-        now, then = self.main.objects, moment.objects
+        now = self.main.objects
+        then = moment.objects
         for key in set(KEYS) - moment.lost_keys:
             if key.startswith(prefix):
                 assert (key in now) == (key in then), key

@@ -16,7 +16,8 @@ ROUNDS = int(os.environ.get("MODEL_ROUNDS", "1"))
 
 @pytest.mark.parametrize("seed", range(int(FIRST_SEED), int(LAST_SEED or FIRST_SEED) + 1))
 def test_mixed_features_agree_with_the_model_at_each_moment(tmp_path, seed):
-    server, features = model_server(tmp_path), None
+    server = model_server(tmp_path)
+    features = None
     try:
         features = MixedFeatures(server.start(), seed)
         for _ in range(ROUNDS):

@@ -60,7 +60,8 @@ def follow(s3, events):
 
 def check_messages(s3, consumer):
     follow(s3, DEFAULT_OF_MC)
-    first, parts = {**BUCKET, "Key": "a/b c+ü~.txt"}, {**BUCKET, "Key": "parts"}
+    first = {**BUCKET, "Key": "a/b c+ü~.txt"}
+    parts = {**BUCKET, "Key": "parts"}
     s3.put_object(
         **first,
         Body=b"abc",
@@ -109,7 +110,8 @@ def test_messages_have_the_fields_of_minio(server, consumer):
 @pytest.mark.full
 def test_waiting_events_keep_the_metadata_of_their_versions(server, consumer):
     server.environ = variables(consumer)
-    s3, key = server.start().s3, {**BUCKET, "Key": "key"}
+    s3 = server.start().s3
+    key = {**BUCKET, "Key": "key"}
     follow(s3, ["s3:ObjectCreated:*", "s3:ObjectTagging:*"])
     consumer.behind = lambda _: (503, {}, b"")
     s3.put_object(**key, ContentType="text/overwritten")

@@ -45,7 +45,8 @@ def amqp(folder: Path, target: dict[str, Any], stack: ExitStack) -> Receive:
             return await work(await connection.channel())
 
     async def receive(channel: aio_pika.abc.AbstractChannel) -> list[bytes]:
-        queue, messages = await channel.get_queue(target["routing_key"]), []
+        queue = await channel.get_queue(target["routing_key"])
+        messages = []
         while (message := await queue.get(fail=False, no_ack=True)) is not None:
             messages.append(message.body)
         return messages
@@ -69,7 +70,8 @@ def nats(folder: Path, target: dict[str, Any], stack: ExitStack) -> Receive:
 
     async def receive(stream: Any) -> list[bytes]:
         nonlocal seen
-        last, messages = (await stream.stream_info("jobs")).state.last_seq, []
+        last = (await stream.stream_info("jobs")).state.last_seq
+        messages = []
         while seen < last:
             seen += 1
             messages.append((await stream.get_msg("jobs", seen)).data)

@@ -15,14 +15,16 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
 
-FAILING, ORPHANED = "notification-target-failing", "notification-rule-without-target"
+FAILING = "notification-target-failing"
+ORPHANED = "notification-rule-without-target"
 STORED = "SELECT 1 FROM iam WHERE name = 'problems/failing'"
 
 
 @pytest.fixture
 def start(server):
     def start(**sections):
-        server.prelude, server.settings = IMPATIENT, {**server.settings, **sections}
+        server.prelude = IMPATIENT
+        server.settings = {**server.settings, **sections}
         follow(server.start().s3, "photos")
         assert problems(server) == []
 
@@ -88,7 +90,8 @@ def test_dropped_events_are_a_loss(server, webhook, start, accounts):
 
 def test_rules_of_a_removed_target_are_one_problem_for_each_account(server, webhook, start):
     start()
-    second, configured = server.client(SECOND), server.settings["notifications"]
+    second = server.client(SECOND)
+    configured = server.settings["notifications"]
     for number in range(5):
         follow(second, f"noisy-{number}")
     webhook.answer = lambda bucket, key: 503

@@ -13,7 +13,8 @@ from tests.support.waiting import wait_for
 
 def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server, webhook):
     set_webhook(server, webhook, sources=["first", "taken", f"{SECOND.access_key}/*"])
-    second, third = server.start().client(SECOND), server.client(THIRD)
+    second = server.start().client(SECOND)
+    third = server.client(THIRD)
     for s3, bucket in ((server.s3, "unnamed"), (third, "taken"), (third, "third")):
         for skips in (False, True):
             with refused(400, "InvalidArgument", "not one of the target's sources"):

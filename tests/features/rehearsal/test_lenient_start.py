@@ -15,7 +15,8 @@ from tests.support.encryption import refused
 from tests.support.wire.sigv4_by_hand import Signer
 
 AUTH = AuthSettings(access_key="first", secret_key=Secret("first-secret"))
-INVENTED, FIRST = Signer("testing", "testing"), Signer("first", "first-secret")
+INVENTED = Signer("testing", "testing")
+FIRST = Signer("first", "first-secret")
 LENIENT = {"for_tests": True, "lenient": True}
 NOT_LOOPBACK = "a lenient server accepts any credentials, so it must listen on a loopback address"
 

@@ -40,7 +40,9 @@ class Checked:
     """The sum of the replies of a check without an error."""
 
     def __init__(self, server, bucket, **query):
-        self.findings, self.counts, self.calls = [], Counter(), 0
+        self.findings = []
+        self.counts = Counter()
+        self.calls = 0
         for page in pages(server, bucket, **query):
             assert page["error"] is None
             self.findings += page["findings"]

@@ -32,7 +32,8 @@ class Listed(NamedTuple):
 
 def listed(server, bucket):
     """All versions and delete markers in the order of the server, which boto3 does not keep."""
-    entries, after = [], ""
+    entries = []
+    after = ""
     with S3Client(server.port) as client:
         while True:
             page = ET.fromstring(client.ask("GET", f"/{bucket}?versions={after}").body)
@@ -44,7 +45,8 @@ def listed(server, bucket):
                     entries.append(Listed(*texts, latest == "true", etag))
             if page.findtext("{*}IsTruncated") != "true":
                 return entries
-            key, version = page.findtext("{*}NextKeyMarker"), page.findtext("{*}NextVersionIdMarker")
+            key = page.findtext("{*}NextKeyMarker")
+            version = page.findtext("{*}NextVersionIdMarker")
             after = f"&key-marker={key}&version-id-marker={version}"
 
 
@@ -74,7 +76,9 @@ class Writers:
         """Key and version id."""
         self.inspected = set()
         """The versions whose bytes or tags a listing does not prove: multipart and tagged objects."""
-        self._port, self._bucket, self._keys = server.port, bucket, keys
+        self._port = server.port
+        self._bucket = bucket
+        self._keys = keys
         self._errors = []
         self._limit = 0
         self._random = random.Random(0)
@@ -113,7 +117,8 @@ class Writers:
                     self._errors.append(error)
 
     def _act(self, client, key):
-        path, chance = f"/{self._bucket}/{key}", self._random.random()
+        path = f"/{self._bucket}/{key}"
+        chance = self._random.random()
         if chance < 0.15 and self.acknowledged:
             key, version = self._random.choice(self.acknowledged[-5:])
             tags = f"<Tagging><TagSet><Tag><Key>n</Key><Value>{chance}</Value></Tag></TagSet></Tagging>"

@@ -112,7 +112,8 @@ def test_key_written_on_both_sides_during_a_partition_gets_the_write_with_the_la
     with sites.partition():
         for order, servers in (("ab", (sites.a, sites.b)), ("ba", (sites.b, sites.a))):
             for actions in (("put", "put"), ("put", "delete"), ("delete", "put")):
-                key, versions = "-".join((order, *actions)), {}
+                key = "-".join((order, *actions))
+                versions = {}
                 for server, action in zip(servers, actions, strict=True):
                     write = getattr(server.s3, f"{action}_object")
                     versions[server.port] = write(Bucket="conflicts", Key=key)["VersionId"]

@@ -19,7 +19,8 @@ def annotations(s3, bucket):
 @pytest.mark.full
 @pytest.mark.parametrize("mode", ["plain", "kms"])
 def test_existing_and_changed_annotations_are_copied(server, s3, mode):
-    source, copy = versioned_bucket(s3), versioned_bucket(s3)
+    source = versioned_bucket(s3)
+    copy = versioned_bucket(s3)
     s3.put_object(Bucket=source, Key="k", Body=b"object", **MODES[mode])
     for name in ("kept", "replaced", "deleted"):
         annotate(s3, source, name, b"old")
@@ -36,7 +37,8 @@ def test_existing_and_changed_annotations_are_copied(server, s3, mode):
 
 
 def test_annotation_of_a_replica_is_not_copied_back(server, s3):
-    one, other = versioned_bucket(s3), versioned_bucket(s3)
+    one = versioned_bucket(s3)
+    other = versioned_bucket(s3)
     both_ways = {"SourceSelectionCriteria": {"ReplicaModifications": {"Status": "Enabled"}}}
     put_rules(s3, one, rule(other, **both_ways))
     put_rules(s3, other, rule(one, **both_ways))

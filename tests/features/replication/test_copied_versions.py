@@ -77,7 +77,8 @@ def test_replica_has_bytes_id_date_headers_and_checksum_of_its_source(server, s3
 @pytest.mark.parametrize("algorithm", [None, "SHA256"])
 def test_multipart_replica_has_the_same_parts(server, s3, source, copy, algorithm):
     put_rules(s3, source, rule(copy))
-    at, summed = {"Bucket": source, "Key": "large"}, {"ChecksumAlgorithm": algorithm} if algorithm else {}
+    at = {"Bucket": source, "Key": "large"}
+    summed = {"ChecksumAlgorithm": algorithm} if algorithm else {}
     at["UploadId"] = s3.create_multipart_upload(**at, **summed)["UploadId"]
     parts = []
     for number, size in ((1, 5 * MIB + 1), (2, 7)):
@@ -201,7 +202,8 @@ def test_tags_acl_retention_and_legal_hold_follow_their_changes(server, s3):
 
     def state(bucket):
         at = {"Bucket": bucket, "Key": "a", "VersionId": version}
-        head, grants = s3.head_object(**at), s3.get_object_acl(**at)["Grants"]
+        head = s3.head_object(**at)
+        grants = s3.get_object_acl(**at)["Grants"]
         return (
             tags_of(s3, bucket, "a", VersionId=version),
             [grant["Grantee"].get("URI") or grant["Grantee"]["DisplayName"] for grant in grants],

@@ -43,7 +43,8 @@ def test_requests_run_the_same_statements_while_another_bucket_has_rules(start, 
     lines = [line for line in trace.read_text().splitlines() if not line.startswith("CREATE TEMP TRIGGER")]
     assert not [line for line in lines if re.search("(FROM|INTO) replica", line)]
 
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     assert any("replication_queue" in line for line in statements(server, trace, source, "with-rule"))
     wait_until_sent(server, source)

@@ -11,7 +11,8 @@ from tests.support.waiting import wait_for
 
 def test_walk_skips_damaged_key_and_copies_the_others(start):
     server = start(prelude=QUICK)
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     for key in "abbc":
         server.s3.put_object(Bucket=source, Key=key)
     with closing(sqlite3.connect(server.directory / "data/metadata.db", timeout=60)) as database, database:
@@ -22,7 +23,8 @@ def test_walk_skips_damaged_key_and_copies_the_others(start):
 
 def test_status_reports_queue_that_has_lost_a_row(start):
     server = start(prelude=QUICK)
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     with closing(sqlite3.connect(server.directory / "data/metadata.db", timeout=60)) as database, database:
         seal = "INSERT INTO replication_queue_seals SELECT id, x'61', 1, ?, 7, '' FROM buckets WHERE name = ?"

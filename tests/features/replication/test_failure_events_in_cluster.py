@@ -21,7 +21,8 @@ def test_reason_appears_when_the_last_node_is_upgraded(tmp_path):
         # The first node by name runs the senders, and that must be a new one.
         code = {**environment_of("d012972", tmp_path / "code"), "BLEEPSTORE_CLUSTER_NODE_ID": "zzz"}
         with running(tmp_path, None, codes=[code], **settings) as nodes:
-            old, s3 = nodes[0], client(nodes[1])
+            old = nodes[0]
+            s3 = client(nodes[1])
 
             def failure(bucket):
                 copy = versioned_bucket(s3, f"{bucket}-copy")

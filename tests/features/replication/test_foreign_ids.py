@@ -29,7 +29,9 @@ class Pair:
     """A bucket with a rule, and its copy behind the proxy."""
 
     def __init__(self, source, copy, proxy):
-        self.source, self.copy, self.proxy = source, copy, proxy
+        self.source = source
+        self.copy = copy
+        self.proxy = proxy
         self.bucket = next(NAMES)
         for server in (source, copy):
             versioned_bucket(server.s3, self.bucket)
@@ -116,7 +118,8 @@ def test_equal_writes_in_a_row_stay_apart_if_requests_and_replies_get_lost(pair,
 def test_source_killed_before_the_reply_does_not_write_again(pair, kind):
     """Wire trap 179."""
     like, write = WRITES[kind]
-    is_acknowledged, is_killed = threading.Event(), threading.Event()
+    is_acknowledged = threading.Event()
+    is_killed = threading.Event()
 
     def kill(request):
         request.forward()
@@ -169,7 +172,8 @@ def test_interrupted_multipart_upload_continues_with_the_missing_part(pair):
 
 
 def test_marker_that_is_deleted_while_an_older_version_is_sent_does_not_reach_the_target(pair):
-    has_arrived, may_pass = threading.Event(), threading.Event()
+    has_arrived = threading.Event()
+    may_pass = threading.Event()
 
     def hold(request):
         has_arrived.set()

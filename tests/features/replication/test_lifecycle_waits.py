@@ -47,7 +47,8 @@ def test_lifecycle_waits_for_pending_and_failed_versions_and_its_deletions_are_n
 def test_marker_of_a_lifecycle_rule_is_not_replicated_by_a_later_walk(start):
     """Wire trap 184."""
     server = start(prelude=QUICK, lifecycle={"day": "1s"})
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     server.s3.put_object(Bucket=source, Key="a")
     written = listed(server, source)

@@ -55,7 +55,8 @@ def other(request, tmp_path_factory):
     directory = tmp_path_factory.mktemp(request.param)
     with ExitStack() as stack:
         endpoint = stack.enter_context(aws.UPSTREAMS[request.param](directory / "other"))
-        faults, s3 = stack.enter_context(faulty(endpoint.url)), endpoint.client()
+        faults = stack.enter_context(faulty(endpoint.url))
+        s3 = endpoint.client()
         stack.callback(s3.close)
         versioned_bucket(s3, "plain")
         versioned_bucket(s3, "locked", ObjectLockEnabledForBucket=True)
@@ -79,7 +80,8 @@ def settled(other, bucket):
 
 
 def test_versions_and_markers_arrive_in_their_order(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     etags = [s3.put_object(Bucket=bucket, Key=key, Body=body)["ETag"] for body in (b"1", b"", b"3")]
     s3.delete_object(Bucket=bucket, Key=key)
     assert settled(other, bucket) == {}
@@ -91,7 +93,8 @@ def test_versions_and_markers_arrive_in_their_order(other):
 
 
 def test_two_markers_in_a_row_and_marker_without_versions_are_completed(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     etag = s3.put_object(Bucket=bucket, Key=key, Body=b"1")["ETag"]
     for deleted in (key, key, f"{key}-missing"):
         s3.delete_object(Bucket=bucket, Key=deleted)
@@ -102,7 +105,8 @@ def test_two_markers_in_a_row_and_marker_without_versions_are_completed(other):
 
 
 def test_multipart_object_keeps_etag_headers_metadata_and_tags(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     described = {"ContentType": "text/x", "CacheControl": "no-store", "ContentDisposition": "inline"}
     parts = [content(5 * MIB), b"end"]
     at = {"Bucket": bucket, "Key": key}
@@ -123,7 +127,8 @@ def test_multipart_object_keeps_etag_headers_metadata_and_tags(other):
 
 
 def test_tag_changes_reach_the_copy_of_an_older_version(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     older = s3.put_object(Bucket=bucket, Key=key, Body=b"1", Tagging="n=1")["VersionId"]
     s3.put_object(Bucket=bucket, Key=key, Body=b"2", Tagging="n=2")
 
@@ -142,7 +147,8 @@ def test_tag_changes_reach_the_copy_of_an_older_version(other):
 
 
 def test_acl_is_copied_if_the_server_has_acls(other):
-    s3, (bucket, key) = other.server.s3, other.source(ObjectOwnership="ObjectWriter")
+    s3 = other.server.s3
+    (bucket, key) = other.source(ObjectOwnership="ObjectWriter")
     s3.delete_public_access_block(Bucket=bucket)
     s3.put_object(Bucket=bucket, Key=key, Body=b"1", ACL="public-read")
     assert settled(other, bucket) == {}
@@ -152,8 +158,10 @@ def test_acl_is_copied_if_the_server_has_acls(other):
 
 
 def test_retention_and_legal_hold_follow_their_changes(other):
-    s3, (bucket, key) = other.server.s3, other.source("locked", ObjectLockEnabledForBucket=True)
-    at, until = {"Bucket": bucket, "Key": key}, datetime.now(UTC).replace(microsecond=0) + timedelta(days=2)
+    s3 = other.server.s3
+    (bucket, key) = other.source("locked", ObjectLockEnabledForBucket=True)
+    at = {"Bucket": bucket, "Key": key}
+    until = datetime.now(UTC).replace(microsecond=0) + timedelta(days=2)
 
     def copied_lock():
         assert settled(other, bucket) == {}
@@ -176,7 +184,8 @@ def test_retention_and_legal_hold_follow_their_changes(other):
 
 
 def test_unusual_keys_are_copied_or_fail_alone(other):
-    s3, (bucket, _) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, _) = other.source()
     for key in (*PATHS, *KEYS, "folder/"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"" if key.endswith("/") else key.encode())
     failed = settled(other, bucket)
@@ -187,7 +196,9 @@ def test_unusual_keys_are_copied_or_fail_alone(other):
 
 @pytest.mark.parametrize("mode", ["s3", "kms"])
 def test_encrypted_object_is_copied_without_keep_encryption(other, mode):
-    s3, bucket, key = other.server.s3, versioned_bucket(other.server.s3), secrets.token_hex(4)
+    s3 = other.server.s3
+    bucket = versioned_bucket(other.server.s3)
+    key = secrets.token_hex(4)
     kms = {"SourceSelectionCriteria": {"SseKmsEncryptedObjects": {"Status": "Enabled"}}}
     to = {"EncryptionConfiguration": {"ReplicaKmsKeyID": "one"}}
     put_rules(s3, bucket, rule("decrypted", **kms, to=to))
@@ -198,7 +209,8 @@ def test_encrypted_object_is_copied_without_keep_encryption(other, mode):
 
 
 def test_encrypted_object_stays_encrypted_or_is_not_copied(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     s3.put_object(Bucket=bucket, Key=key, Body=b"secret", **MODES["s3"])
     if other.name == "moto":
         assert settled(other, bucket) == {}
@@ -215,7 +227,8 @@ def test_encrypted_object_stays_encrypted_or_is_not_copied(other):
 
 
 def test_lost_replies_make_no_second_version_or_marker(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     other.faults.arm(lost, times=2, method="PUT", target=key)
     other.faults.arm(lost, method="DELETE", target=key)
     etags = [s3.put_object(Bucket=bucket, Key=key, Body=b"same")["ETag"] for _ in range(2)]
@@ -229,7 +242,8 @@ def test_lost_replies_make_no_second_version_or_marker(other):
 
 
 def test_import_takes_the_versions_of_clients_and_not_the_copies(other):
-    s3, (bucket, key) = other.server.s3, other.source()
+    s3 = other.server.s3
+    (bucket, key) = other.source()
     sent = s3.put_object(Bucket=bucket, Key=f"{key}/a", Body=b"sent")["ETag"]
     folder = s3.put_object(Bucket=bucket, Key=f"{key}/folder/")["ETag"]  # its copy may have no version id
     s3.delete_object(Bucket=bucket, Key=f"{key}/a")

@@ -54,7 +54,8 @@ class Move:
 
     def replicated(self):
         """A bucket with a rule for MinIO, a key of its own, and a function that imports keys with it."""
-        bucket, key = versioned_bucket(self.new), secrets.token_hex(4)
+        bucket = versioned_bucket(self.new)
+        key = secrets.token_hex(4)
         put_rules(self.new, bucket, rule("minio"))
         return bucket, key, lambda **more: self.run(SHARED, "--into", bucket, "--prefix", key, **more)
 
@@ -64,7 +65,8 @@ def move(tmp_path_factory):
     directory = tmp_path_factory.mktemp("import")
     with ExitStack() as stack:
         minio = stack.enter_context(aws.minio(directory / "minio"))
-        faults, old = stack.enter_context(faulty(minio.url)), minio.client()
+        faults = stack.enter_context(faulty(minio.url))
+        old = minio.client()
         stack.callback(old.close)
         versioned_bucket(old, SHARED)
         server = replicating_server(directory / "server", {"minio": target(faults.endpoint, SHARED)})
@@ -79,7 +81,8 @@ def put(s3, bucket, key, body, **more):
 
 
 def test_import_copies_versions_and_markers_once(move):
-    bucket, key = versioned_bucket(move.old), "a b+é"
+    bucket = versioned_bucket(move.old)
+    key = "a b+é"
     put(move.old, bucket, key, content(MIB), Tagging="n=1")
     move.old.delete_object(Bucket=bucket, Key=key)
     put(move.old, bucket, key, b"2", Tagging="n=2", Metadata={"who": "me"})
@@ -172,7 +175,9 @@ def test_own_marker_in_flight_is_postponed_and_never_hides_a_newer_write(move):
     bucket, key, run = move.replicated()
     older = put(move.new, bucket, key, b"older")["ETag"]
     wait_until_sent(move.server, bucket)
-    written, stored, imported = threading.Event(), threading.Event(), threading.Event()
+    written = threading.Event()
+    stored = threading.Event()
+    imported = threading.Event()
 
     def delayed(request):
         written.wait(60)

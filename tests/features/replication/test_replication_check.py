@@ -28,7 +28,8 @@ EVERYBODY = {"Principal": "*", "Effect": "Allow"}
 
 
 def pair(s3, **more):
-    source, copy = versioned_bucket(s3, **more), versioned_bucket(s3, **more)
+    source = versioned_bucket(s3, **more)
+    copy = versioned_bucket(s3, **more)
     put_rules(s3, source, rule(copy))
     return source, copy
 
@@ -52,7 +53,8 @@ def set_policy(s3, bucket, **statement):
 
 
 def test_equal_buckets_have_no_findings(server, s3):
-    source, copy = "unversioned-at-first", versioned_bucket(s3)
+    source = "unversioned-at-first"
+    copy = versioned_bucket(s3)
     s3.create_bucket(Bucket=source)
     s3.put_object(Bucket=source, Key="null", Body=b"old")
     s3.put_bucket_versioning(Bucket=source, VersioningConfiguration={"Status": "Enabled"})
@@ -77,7 +79,8 @@ def test_equal_buckets_have_no_findings(server, s3):
 @pytest.mark.full
 def test_deleted_copies_are_missing_and_repaired(server, s3):
     source, copy = pair(s3)
-    old, _ = put(s3, source, "key"), put(s3, source, "key")
+    old = put(s3, source, "key")
+    _ = put(s3, source, "key")
     marker = s3.delete_object(Bucket=source, Key="key")["VersionId"]
     wait_until_sent(server, source)
     for version in (old, marker):
@@ -111,7 +114,8 @@ def test_other_content_differs_and_is_repaired_after_copy_is_deleted(server, s3)
 
 def test_copy_with_older_date_is_not_latest_and_its_predecessor_in_wrong_order(server, s3):
     source, copy = pair(s3)
-    old, new = put(s3, source, "key"), put(s3, source, "key")
+    old = put(s3, source, "key")
+    new = put(s3, source, "key")
     wait_until_sent(server, source)
     replace_copy(server, copy, "key", new, b"content", modified=1000)
     findings = Checked(server, source).findings
@@ -134,7 +138,8 @@ def test_deep_finds_and_repairs_tags_retention_and_legal_hold(server, s3):
 
 
 def test_deep_finds_other_metadata_and_bytes(server, s3):
-    source, copy = versioned_bucket(s3), versioned_bucket(s3)
+    source = versioned_bucket(s3)
+    copy = versioned_bucket(s3)
     put_rules(s3, source, rule(copy))
     described = put(s3, source, "metadata", Metadata={"a": "b"}, ContentType="text/plain")
     large = put(s3, source, "bytes", b"a" * 300_000)
@@ -147,7 +152,8 @@ def test_deep_finds_other_metadata_and_bytes(server, s3):
 
 @pytest.mark.full
 def test_versions_that_rules_exclude_are_not_reported(server, s3):
-    source, copy = versioned_bucket(s3), versioned_bucket(s3)
+    source = versioned_bucket(s3)
+    copy = versioned_bucket(s3)
     put(s3, source, "in/existing")
     only_new = {"markers": False, "ExistingObjectReplication": {"Status": "Disabled"}}
     by_tag = rule(copy, priority=2, Filter={"Tag": {"Key": "copy", "Value": "yes"}}, **only_new)
@@ -171,7 +177,8 @@ def test_versions_that_rules_exclude_are_not_reported(server, s3):
 
 def test_versions_only_at_target_are_counted_and_listed_on_request(server, s3):
     source, copy = pair(s3)
-    removed, _ = put(s3, source, "key"), put(s3, source, "key")
+    removed = put(s3, source, "key")
+    _ = put(s3, source, "key")
     wait_until_sent(server, source)
     s3.delete_object(Bucket=source, Key="key", VersionId=removed)
     own = put(s3, copy, "key")
@@ -235,7 +242,8 @@ def test_target_that_is_down_is_an_error_without_url_for_others(start):
     versioned_bucket(remote.s3, "copy")
     server = start({"away": target(remote.url, "copy", sources=[f"{SECOND.access_key}/source"])})
     s3 = server.client(SECOND)
-    source, local = versioned_bucket(s3, "source"), versioned_bucket(s3, "local")
+    source = versioned_bucket(s3, "source")
+    local = versioned_bucket(s3, "local")
     put_rules(s3, source, rule("away"), rule(local, priority=2))
     wait_until_sent(server, source)
     remote.kill()
@@ -305,12 +313,15 @@ def test_pages_continue_within_key_and_after_limit_of_findings(server, s3):
 @pytest.mark.full
 def test_writes_during_check_cause_no_differences(server, s3):
     source, _ = pair(s3)
-    stop, rounds, kinds = threading.Event(), [], set()
+    stop = threading.Event()
+    rounds = []
+    kinds = set()
 
     def write():
         while not stop.is_set():
             key = f"key-{len(rounds) % 5}"
-            removed, tagged = put(s3, source, key), put(s3, source, key)
+            removed = put(s3, source, key)
+            tagged = put(s3, source, key)
             tags = {"TagSet": [{"Key": "round", "Value": str(len(rounds))}]}
             s3.delete_object(Bucket=source, Key=key)
             s3.put_object_tagging(Bucket=source, Key=key, VersionId=tagged, Tagging=tags)

@@ -49,7 +49,8 @@ def test_target_that_is_down_is_one_problem_for_all_buckets_until_it_works(start
 
 def test_local_target_without_versioning_is_a_problem_of_its_account(start):
     server = start(prelude=IMPATIENT, retry_interval="200ms")
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     server.s3.put_bucket_versioning(Bucket=copy, VersioningConfiguration={"Status": "Suspended"})
     put(server.s3, source, "key")
@@ -71,7 +72,8 @@ def test_rule_of_a_removed_target_is_a_problem_until_it_is_deleted(start, server
 
 def test_failed_version_is_a_problem_until_it_is_repaired(start):
     server = start(retry_interval="1h")
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     deny(server.s3, copy, "secret*")
     put(server.s3, source, "secret\nkey")
@@ -85,7 +87,8 @@ def test_failed_version_is_a_problem_until_it_is_repaired(start):
 
 def test_object_with_customer_key_is_a_loss(start):
     server = start()
-    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    source = versioned_bucket(server.s3)
+    copy = versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     put(server.s3, source, "key", **MODES["customer"])
     assert wait_for_problem(server, "replication-skipped")["is_loss"]

@@ -221,8 +221,11 @@ def test_user_cannot_have_objects_copied_that_it_may_not_read_or_write(server, s
 
 
 def test_bucket_of_another_account_needs_the_policy_of_the_manual(server):
-    second, third = server.client(SECOND), server.client(THIRD)
-    source, other, copy = versioned_bucket(second), versioned_bucket(second), versioned_bucket(third)
+    second = server.client(SECOND)
+    third = server.client(THIRD)
+    source = versioned_bucket(second)
+    other = versioned_bucket(second)
+    copy = versioned_bucket(third)
     with refused(400, "InvalidRequest", "Destination bucket must exist"):
         put_rules(second, source, rule(copy))
     policy = {"Version": "2012-10-17", "Statement": [of_manual(1, photos=source, copy=copy)]}
@@ -238,7 +241,8 @@ def test_bucket_of_another_account_needs_the_policy_of_the_manual(server):
 
 
 def test_name_of_a_deleted_destination_gives_another_account_nothing(server, s3, source):
-    copy, third = versioned_bucket(s3), server.client(THIRD)
+    copy = versioned_bucket(s3)
+    third = server.client(THIRD)
     put_rules(s3, source, rule(copy))
     version = s3.put_object(Bucket=source, Key="first")["VersionId"]
     wait_until_sent(server, source)
@@ -263,7 +267,8 @@ def test_target_is_checked_and_works_with_the_policy_of_the_manual(server, s3, s
             "far-unversioned": target(server.url),
         }
     )
-    source, second = versioned_bucket(near.s3, ObjectLockEnabledForBucket=True), near.client(SECOND)
+    source = versioned_bucket(near.s3, ObjectLockEnabledForBucket=True)
+    second = near.client(SECOND)
     for name, message in (
         ("missing", "must exist"),
         ("far-unversioned", "versioning"),
@@ -298,7 +303,8 @@ def with_header(client, value):
 
 
 def test_replica_needs_its_own_right_a_signed_header_and_versioning(server, s3, source):
-    value, at = f"{'a' * 32} 1000", {"Bucket": source, "Key": "a"}
+    value = f"{'a' * 32} 1000"
+    at = {"Bucket": source, "Key": "a"}
     s3.put_object(**at)
     writer = user_with(server, allow("PutObject* DeleteObject", f"{source}/*"))
     for write in ("put_object", "delete_object", "create_multipart_upload"):
@@ -321,7 +327,8 @@ def test_replica_needs_its_own_right_a_signed_header_and_versioning(server, s3, 
 
 @pytest.mark.full
 def test_inventory_has_the_replication_status(server, s3, source):
-    other, reports = versioned_bucket(s3), versioned_bucket(s3)
+    other = versioned_bucket(s3)
+    reports = versioned_bucket(s3)
     put_rules(s3, source, rule(other, Filter={"Prefix": "in/"}))
     put_rules(s3, other, rule(source))
     s3.put_object(Bucket=source, Key="in/copied")

@@ -16,7 +16,9 @@ from tests.support.replication import (
 
 @pytest.mark.full
 def test_target_follows_the_restore_of_a_snapshot(server, s3):
-    source, copy, large = versioned_bucket(s3), versioned_bucket(s3), content(70_000, 1)
+    source = versioned_bucket(s3)
+    copy = versioned_bucket(s3)
+    large = content(70_000, 1)
     put_rules(s3, source, rule(copy))
     s3.put_object(Bucket=source, Key="replaced", Body=b"old", Tagging="day=monday")
     version = upload_in_parts(server, source, "deleted", [large])["VersionId"]

@@ -65,7 +65,8 @@ def test_add_enables_versioning_only_after_an_answer_on_a_terminal(source, repli
 
 
 def test_add_with_versioning_option_takes_addresses_and_prints_json(source, replication):
-    bucket, copy = versioned_bucket(source.s3), plain_bucket(source)
+    bucket = versioned_bucket(source.s3)
+    copy = plain_bucket(source)
     added = replication("add", f"s3://{bucket}/raw/", f"s3://{copy}", "--versioning", "--json")
     assert (added["rule"], added["change"], added["versioning_enabled"]) == (f"to-{copy}", "added", [copy])
     (rule,) = source.s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"]
@@ -80,14 +81,16 @@ def test_add_with_missing_target_enables_no_versioning(source, replication):
 
 
 def test_add_leaves_a_bucket_with_the_name_of_a_remote_target_unchanged(source, replication):
-    bucket, namesake = versioned_bucket(source.s3), plain_bucket(source, "remote")
+    bucket = versioned_bucket(source.s3)
+    namesake = plain_bucket(source, "remote")
     assert "must have versioning" in replication("add", bucket, namesake, "--versioning", status=2)
     assert versioning(source, namesake) == [None]
 
 
 @pytest.mark.full
 def test_remove_needs_one_matching_rule_and_a_confirmation(source, replication):
-    bucket, copy = versioned_bucket(source.s3), versioned_bucket(source.s3)
+    bucket = versioned_bucket(source.s3)
+    copy = versioned_bucket(source.s3)
     for prefix in ("", "a/", "b/", "c/"):
         replication("add", f"{bucket}/{prefix}", copy)
 

@@ -24,7 +24,8 @@ pytestmark = pytest.mark.full
 
 @pytest.mark.parametrize("statuses", [["Inactive"], ["Inactive", "Active"]], ids=" and ".join)
 def test_versions_fail_after_the_end_of_the_session_and_are_sent_with_a_new_one(server, start, statuses):
-    bucket, user = versioned_bucket(server.s3), create_user(server.url)
+    bucket = versioned_bucket(server.s3)
+    user = create_user(server.url)
 
     def new_target():
         session = request_session(server.url, user, allow("s3:*", bucket, f"{bucket}/*"))

@@ -189,7 +189,8 @@ def test_temporary_errors_inside_a_200_do_not_fail_the_version(copy, bucket, sou
 
 
 def test_archive_class_is_refused_only_for_a_bucket_of_this_server(copy, bucket, source_for):
-    s3, archive = source_for(target(copy.url, bucket)).s3, {"StorageClass": "GLACIER"}
+    s3 = source_for(target(copy.url, bucket)).s3
+    archive = {"StorageClass": "GLACIER"}
     with refused_call(501, "NotImplemented", "storage.cold_classes"):
         put_rules(s3, bucket, rule(versioned_bucket(s3), to=archive))
     put_rules(s3, bucket, rule("far", to=archive))
@@ -215,7 +216,8 @@ def test_buckets_share_connections_probe_and_backoff_of_their_target(copy, bucke
         assert methods.count("GET") < BUCKETS / 2  # a sender that sees its new rule twice probes again
         assert len(far.connections) - connections < BUCKETS / 2
 
-        times, busy = [], refused(503, "SlowDown")
+        times = []
+        busy = refused(503, "SlowDown")
         far.arm(reset, method="PUT")
         far.arm(lambda request: (times.append(time.monotonic()), busy(request)), times=10**9, method="GET")
         source.s3.put_object(Bucket=bucket, Key="first")

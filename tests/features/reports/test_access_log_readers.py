@@ -90,7 +90,8 @@ def test_goaccess_reads_all_lines(server: Server, tmp_path: Path) -> None:
     s3.delete_objects(Bucket=BUCKET, Delete={"Objects": [{"Key": "new\nline"}]})
     lines = read_log(server, "log/", "last")
     (tmp_path / "log").write_text("".join(f"{line}\n" for line in lines))
-    report, invalid = tmp_path / "report.json", tmp_path / "invalid"
+    report = tmp_path / "report.json"
+    invalid = tmp_path / "invalid"
     options = ["--log-format=AWSS3", "--no-global-config", f"--invalid-requests={invalid}", "-o", str(report)]
     subprocess.run([GOACCESS, str(tmp_path / "log"), *options], check=True, timeout=120, capture_output=True)
     found = json.loads(report.read_text())

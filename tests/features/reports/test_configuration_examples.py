@@ -40,7 +40,8 @@ def aws(server: ServerProcess, tmp_path_factory: pytest.TempPathFactory) -> Iter
 def examples(command: str) -> list[Any]:
     """The JSON documents in the examples of a command."""
     text = example_text(command).replace("amzn-s3-demo-bucket", BUCKET)
-    found, at = [], 0
+    found = []
+    at = 0
     while (at := text.find("{", at)) >= 0:
         document, length = json.JSONDecoder().raw_decode(text[at:])
         found.append(document)

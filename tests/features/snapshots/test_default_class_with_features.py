@@ -38,7 +38,8 @@ def test_form_gets_the_default(server):
 
 
 def test_condition_key_has_the_header_and_not_the_default(server):
-    s3, bucket = server.s3, tiering_bucket(server)
+    s3 = server.s3
+    bucket = tiering_bucket(server)
     require_tiering(s3, bucket)
     with refused(403, "AccessDenied"):
         s3.put_object(Bucket=bucket, Key="key")
@@ -61,7 +62,9 @@ def test_restored_object_keeps_the_class_of_its_snapshot(server):
 
 
 def test_replica_has_the_class_of_its_source(server):
-    s3, source, target = server.s3, server.bucket(versions=True), tiering_bucket(server, versions=True)
+    s3 = server.s3
+    source = server.bucket(versions=True)
+    target = tiering_bucket(server, versions=True)
     put_rules(s3, source, rule(target))
     s3.put_object(Bucket=source, Key="put")
     put_parts(s3, source, "parts")
@@ -72,13 +75,16 @@ def test_replica_has_the_class_of_its_source(server):
 
 
 def test_copy_of_a_job_gets_the_default(server):
-    source, target = server.bucket("key"), tiering_bucket(server)
+    source = server.bucket("key")
+    target = tiering_bucket(server)
     server.jobs.outcomes({"S3PutObjectCopy": {"TargetResource": arn(target)}}, generated(source))
     assert classes(server.s3, target) == {"key": TIERING}
 
 
 def test_inventory_gets_the_default_and_policies_see_this_class(server):
-    s3, source, target = server.s3, server.bucket("key"), tiering_bucket(server)
+    s3 = server.s3
+    source = server.bucket("key")
+    target = tiering_bucket(server)
     require_tiering(s3, target)
     inventory = {"Id": "all", "IsEnabled": False, "IncludedObjectVersions": "All"}
     inventory["Schedule"] = {"Frequency": "Daily"}

@@ -37,8 +37,10 @@ def server(tmp_path):
 
 @pytest.mark.full
 def test_copies_have_one_moment_while_a_client_writes(server):
-    server.workers, server.prelude = 2, SMALL_PAGES
-    states, ended = [fill(server.start().s3)], Event()
+    server.workers = 2
+    server.prelude = SMALL_PAGES
+    states = [fill(server.start().s3)]
+    ended = Event()
 
     def write():
         for objects in changes(server.client(), states[0]):

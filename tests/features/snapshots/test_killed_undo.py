@@ -38,7 +38,8 @@ def test_printed_way_back_returns_all_objects(tmp_path, killed, has_versions):
         take(server, bucket)
         for key in KEYS:
             server.s3.put_object(Bucket=bucket, Key=key)
-        wire, body = Wire(server), json.dumps({"prefix": "", "dry_run": False}).encode()
+        wire = Wire(server)
+        body = json.dumps({"prefix": "", "dry_run": False}).encode()
         path = f"/_bleepstore/v1/buckets/{bucket}/snapshots/monday/restore"
         with wire.connect() as connection:
             connection.send(request_bytes("POST", path, wire.signed("POST", path, body).headers, body))

@@ -38,7 +38,9 @@ def bucket(server):
 
 @pytest.mark.parametrize("value", ["@", "../monday", "0" * 19, "monday,monday", "tuesday", ""])
 def test_unknown_snapshot_is_an_error(server, bucket, value):
-    empty, wire, name = server.bucket(), Wire(server), new_name()
+    empty = server.bucket()
+    wire = Wire(server)
+    name = new_name()
     for method, target in (("GET", f"/{bucket}/live"), ("GET", f"/{bucket}"), ("DELETE", f"/{empty}")):
         assert in_snapshot(server, method, target, value).error() == (404, "NoSuchSnapshot")
     source = {"x_tigris_fork_source_bucket": bucket, "x_tigris_fork_source_bucket_snapshot": value}
@@ -87,7 +89,8 @@ def test_other_operation_with_a_snapshot_gets_501(server, bucket, method, target
     ],
 )
 def test_wrong_create_bucket_creates_nothing(server, bucket, headers, status):
-    wire, name = Wire(server), new_name()
+    wire = Wire(server)
+    name = new_name()
     headers = {header: value.format(bucket) for header, value in headers.items()}
     assert wire.ask("PUT", f"/{name}", b"", **headers).status == status
     assert wire.ask("HEAD", f"/{name}").status == 404
@@ -118,7 +121,8 @@ def test_header_that_is_added_to_a_presigned_url_is_refused(server, bucket, vers
 
 
 def test_anonymous_client_reaches_no_snapshot_of_a_public_bucket(server, bucket):
-    anonymous, website = Unsigned(server), {"Host": f"{bucket}.s3-website.localhost"}
+    anonymous = Unsigned(server)
+    website = {"Host": f"{bucket}.s3-website.localhost"}
     assert anonymous.ask("GET", "/live", **website).body == b"live"
     for target in (f"/{bucket}/old", f"/{bucket}"):
         assert anonymous.ask("GET", target, x_tigris_snapshot_version="monday").status == 403
@@ -130,7 +134,8 @@ def test_anonymous_client_reaches_no_snapshot_of_a_public_bucket(server, bucket)
 
 
 def test_no_request_reaches_a_snapshot_by_its_hidden_name(server, bucket):
-    wire, hidden = Wire(server), f"{bucket}@monday"
+    wire = Wire(server)
+    hidden = f"{bucket}@monday"
     assert in_snapshot(server, "GET", f"/{bucket}/old").body == b"old"
     for name in (hidden, hidden.replace("@", "%40")):
         for method, rest in (
@@ -162,7 +167,8 @@ def test_no_job_reaches_a_snapshot_by_its_hidden_name(server, bucket):
 
 
 def test_lost_file_of_a_snapshot_is_an_error_and_not_the_live_object(server):
-    bucket, data = server.bucket(), content(100 * KIB)
+    bucket = server.bucket()
+    data = content(100 * KIB)
     server.s3.put_object(Bucket=bucket, Key="a", Body=data)
     take(server, bucket)
     server.s3.put_object(Bucket=bucket, Key="a", Body=b"live")

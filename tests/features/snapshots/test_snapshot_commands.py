@@ -20,7 +20,8 @@ from tests.support.wire.signed_wire import Wire
 
 
 def test_commands_take_list_fork_and_remove_a_snapshot(server):
-    bucket, trial = server.bucket("a", "bc"), new_name()
+    bucket = server.bucket("a", "bc")
+    trial = new_name()
     added = json.loads(command(server, "snapshot", "add", f"s3://{bucket}", "monday", "--json"))
     expected = {"name": "monday", "label": "", "state": "ready", "objects": 2, "bytes": 3, "remaining": 0}
     assert added == expected | {"version": added["version"], "created": added["created"]}
@@ -65,8 +66,10 @@ def test_invalid_and_taken_names_are_refused(server):
 
 
 def test_calls_find_no_snapshot_or_fork_of_another_bucket(server):
-    bucket, other = server.bucket(), server.bucket()
-    version, trial = take(server, bucket)["version"], fork(server, bucket)
+    bucket = server.bucket()
+    other = server.bucket()
+    version = take(server, bucket)["version"]
+    trial = fork(server, bucket)
     for method in ("GET", "DELETE"):
         result = admin_call(server, method, f"/buckets/{other}/snapshots/{version}")
         assert error_of(result) == (404, "NoSuchSnapshot")
@@ -75,7 +78,9 @@ def test_calls_find_no_snapshot_or_fork_of_another_bucket(server):
 
 
 def test_quota_refuses_the_copy_and_nothing_remains(server):
-    s3, bucket, trial = server.client(THIRD), new_name(), new_name()
+    s3 = server.client(THIRD)
+    bucket = new_name()
+    trial = new_name()
     s3.create_bucket(Bucket=bucket)
     for key in "ab":
         s3.put_object(Bucket=bucket, Key=key)

@@ -22,7 +22,8 @@ def allowed(server, bucket, account):
     """The requests for snapshots that succeed. All others must get 403."""
     for name in ("monday", "first", "second"):
         take(server, bucket, name)
-    path, wire = f"/buckets/{bucket}/snapshots", Wire(server, account)
+    path = f"/buckets/{bucket}/snapshots"
+    wire = Wire(server, account)
     source = {"x_tigris_fork_source_bucket": bucket, "x_tigris_fork_source_bucket_snapshot": "monday"}
     statuses = {
         "AddSnapshot": admin_call(server, "POST", path, {"name": None}, account)[0],
@@ -83,7 +84,8 @@ def test_fork_of_a_further_account_belongs_to_it_and_settings_must_name_its_owne
 
 
 def test_read_is_decided_by_the_present_policy_with_the_tags_of_the_snapshot(server):
-    s3, bucket = server.s3, server.bucket("open")
+    s3 = server.s3
+    bucket = server.bucket("open")
     s3.put_object(Bucket=bucket, Key="secret", Tagging="class=secret")
     take(server, bucket)
     s3.delete_object_tagging(Bucket=bucket, Key="secret")
@@ -108,7 +110,8 @@ def test_user_of_one_folder_reads_only_this_folder_and_gets_no_right_from_an_old
 
 
 def test_fork_needs_each_right_for_the_whole_source_and_the_right_to_create_the_bucket(server):
-    bucket, name = server.bucket("a"), new_name()
+    bucket = server.bucket("a")
+    name = new_name()
     reads = ("s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectAnnotation")
     needed = [allow(action, f"{bucket}/*") for action in reads]
     needed += [allow("s3:ListBucket", bucket), allow("s3:CreateBucket", name)]
@@ -130,10 +133,8 @@ def test_fork_needs_each_right_for_the_whole_source_and_the_right_to_create_the_
 
 
 def test_force_delete_needs_the_rights_for_the_bucket_its_objects_and_its_versions(server):
-    trial, needed = (
-        fork(server, server.bucket("a")),
-        ["s3:DeleteBucket", "s3:DeleteObject", "s3:DeleteObjectVersion"],
-    )
+    trial = fork(server, server.bucket("a"))
+    needed = ["s3:DeleteBucket", "s3:DeleteObject", "s3:DeleteObjectVersion"]
     user, keys = add_user(server, allow(needed))
     for missing in (*needed, None):
         set_rights(server, user, allow([action for action in needed if action != missing]))
@@ -156,7 +157,8 @@ def test_fork_warns_of_the_denies_that_it_does_not_have(server):
 def test_fork_of_a_public_bucket_is_private_and_hides_its_source_from_others(server):
     bucket = server.bucket(ACL="public-read")
     server.s3.put_object(Bucket=bucket, Key="a", ACL="public-read")
-    trial, anonymous = fork(server, bucket), Unsigned(server)
+    trial = fork(server, bucket)
+    anonymous = Unsigned(server)
     assert [anonymous.ask("GET", f"/{trial}{rest}").status for rest in ("", "/a")] == [403, 403]
     server.s3.put_bucket_acl(Bucket=trial, ACL="public-read")
     reply = anonymous.ask("HEAD", f"/{trial}")

@@ -20,7 +20,9 @@ def listed(s3, bucket):
 
 
 def test_client_takes_reads_forks_and_deletes_a_snapshot(server):
-    s3, bucket, trial = server.s3, new_name(), new_name()
+    s3 = server.s3
+    bucket = new_name()
+    trial = new_name()
     tigris.create_snapshot_bucket(s3, bucket)
     assert tigris.has_snapshot_enabled(s3, bucket)
     for key in ("changed", "deleted"):
@@ -54,7 +56,9 @@ def test_client_takes_reads_forks_and_deletes_a_snapshot(server):
 
 
 def test_fork_and_source_change_independently(server):
-    s3, bucket, trial = server.s3, server.bucket("a", "b"), new_name()
+    s3 = server.s3
+    bucket = server.bucket("a", "b")
+    trial = new_name()
     tigris.create_fork(s3, trial, bucket)
     s3.delete_object(Bucket=bucket, Key="a")
     s3.put_object(Bucket=trial, Key="b", Body=b"changed")
@@ -65,7 +69,9 @@ def test_fork_and_source_change_independently(server):
 
 
 def test_invalid_or_taken_name_becomes_the_label(server):
-    s3, bucket, names = server.s3, server.bucket(), ["daily", "daily", "before <the> import; ü", "1" * 19]
+    s3 = server.s3
+    bucket = server.bucket()
+    names = ["daily", "daily", "before <the> import; ü", "1" * 19]
     versions = [snapshot(s3, bucket, name) for name in (*names, None)]
     assert snapshot_names(server, bucket) == ["daily", *versions[1:]]
     assert listed(s3, bucket) == [*map("{}; name={}".format, versions, names), versions[-1]]
@@ -74,7 +80,9 @@ def test_invalid_or_taken_name_becomes_the_label(server):
 
 
 def test_list_forks_has_pages_with_only_the_forks_of_the_bucket(server):
-    s3, bucket, names = server.s3, server.bucket(), sorted(new_name() for _ in range(3))
+    s3 = server.s3
+    bucket = server.bucket()
+    names = sorted(new_name() for _ in range(3))
     version = take(server, bucket)["version"]
     for name in names:
         tigris.create_fork(s3, name, bucket, version)
@@ -93,8 +101,11 @@ def test_list_forks_has_pages_with_only_the_forks_of_the_bucket(server):
 
 @pytest.mark.parametrize("mode", [pytest.param("plain", marks=pytest.mark.full), "s3", "customer"])
 def test_snapshot_and_fork_keep_large_and_encrypted_objects_after_their_deletion(server, mode):
-    s3, bucket, trial = server.s3, server.bucket(), new_name()
-    data, key = content(MIB // 8), to_read(mode)
+    s3 = server.s3
+    bucket = server.bucket()
+    trial = new_name()
+    data = content(MIB // 8)
+    key = to_read(mode)
     s3.put_object(Bucket=bucket, Key="whole", Body=data, **MODES[mode])
     upload_in_parts(server, bucket, "parts", [data], mode)
     version = snapshot(s3, bucket)
@@ -110,7 +121,8 @@ def test_snapshot_and_fork_keep_large_and_encrypted_objects_after_their_deletion
 
 
 def test_snapshot_has_the_latest_versions_and_no_headers_of_the_live_object(server):
-    s3, bucket = server.s3, server.bucket("kept", "hidden", versions=True)
+    s3 = server.s3
+    bucket = server.bucket("kept", "hidden", versions=True)
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 9}}
     s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
     s3.put_object(Bucket=bucket, Key="kept", Body=b"second")
@@ -125,7 +137,9 @@ def test_snapshot_has_the_latest_versions_and_no_headers_of_the_live_object(serv
 
 
 def test_force_delete_keeps_other_buckets_and_forks_with_snapshots(server):
-    s3, bucket, trial = server.s3, server.bucket("a"), new_name()
+    s3 = server.s3
+    bucket = server.bucket("a")
+    trial = new_name()
     with refused(409, "BucketNotEmpty", "Only a fork"):
         tigris.force_delete_bucket(s3, bucket)
     tigris.create_fork(s3, trial, bucket)

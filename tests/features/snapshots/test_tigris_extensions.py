@@ -71,7 +71,8 @@ def test_each_function_of_the_package_has_a_test():
 
 
 def test_function_without_its_result_gets_501_and_changes_nothing(server):
-    s3, bucket = server.s3, server.bucket("k")
+    s3 = server.s3
+    bucket = server.bucket("k")
     take(server, bucket)
     for name, calls in REFUSED.items():
         for call in calls:
@@ -85,7 +86,8 @@ def test_function_without_its_result_gets_501_and_changes_nothing(server):
 
 
 def test_options_that_ask_for_no_more_than_s3_does_work(server):
-    s3, bucket = server.s3, new_name()
+    s3 = server.s3
+    bucket = new_name()
     tigris.create_bucket(s3, bucket, default_storage_class="STANDARD", regions=["fra"])
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
     assert tigris.migrate_object(s3, bucket, "k")["ContentLength"] == 1

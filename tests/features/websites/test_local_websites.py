@@ -122,7 +122,8 @@ def virtual_client(server, account):
 
     def move_bucket(request, **_):
         bucket, _, key = request.url.removeprefix(f"{server.url}/").partition("/")
-        request.url, request.auth_path = f"{server.url}/{key}", None
+        request.url = f"{server.url}/{key}"
+        request.auth_path = None
         request.headers["Host"] = f"{bucket}.localhost"
 
     s3.meta.events.register("before-sign.s3", move_bucket)
@@ -132,9 +133,11 @@ def virtual_client(server, account):
 @pytest.mark.parametrize("account", [FIRST, SECOND], ids=["same", "other"])
 def test_newer_bucket_with_the_suffix_does_not_replace_a_website_and_is_usable(server, account):
     name = f"taken-{account is FIRST}".lower()
-    host, at = f"{name}.s3-website.localhost", {"Bucket": f"{name}.s3-website", "Key": "index.html"}
+    host = f"{name}.s3-website.localhost"
+    at = {"Bucket": f"{name}.s3-website", "Key": "index.html"}
     publish(server.s3, name)
-    by_path, by_host = connect(server.url, "s3", account), virtual_client(server, account)
+    by_path = connect(server.url, "s3", account)
+    by_host = virtual_client(server, account)
     by_path.create_bucket(Bucket=at["Bucket"])
     by_host.put_object(**at, Body=b"replaced", ACL="public-read")
     presigned = by_host.generate_presigned_url("get_object", at).removeprefix(server.url)

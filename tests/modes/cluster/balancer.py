@@ -52,7 +52,8 @@ http {{
 def balanced(folder: Path, ports: Sequence[int]) -> Iterator[str]:
     """The endpoint before servers on these ports, until the block ends."""
     assert PROGRAM.exists(), f"{PROGRAM} is missing: make system-tools"
-    port, log = free_port(), folder / "error.log"
+    port = free_port()
+    log = folder / "error.log"
     nodes = "\n        ".join(f"server 127.0.0.1:{node} max_fails=0;" for node in ports)
     folder.mkdir(parents=True, exist_ok=True)
     configuration = folder / "nginx.conf"

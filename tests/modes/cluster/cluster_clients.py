@@ -29,7 +29,8 @@ CLIENTS = 2
 STRONG = {"x-bleepstore-consistency": "strong"}
 EXPECTED = ("", "NoSuchKey", "PreconditionFailed", "SlowDown", "ServiceUnavailable", "InsufficientStorage")
 """Codes of errors that clients may see."""
-NOT_SENT, LOST = 0, 1
+NOT_SENT = 0
+LOST = 1
 """These values replace a status if the request was never sent, or if its result is unknown."""
 
 
@@ -174,7 +175,8 @@ class Client(threading.Thread):
         found = re.search(rb"<UploadId>(.*)</UploadId>", self._ask("POST", f"{key}?uploads").body)
         if found is None:
             return
-        upload, text = found[1].decode(), ""
+        upload = found[1].decode()
+        text = ""
         for number, part in enumerate(parts, 1):
             answer = self._ask("PUT", f"{key}?partNumber={number}&uploadId={upload}", part)
             if answer.status != 200:

@@ -57,7 +57,8 @@ def histories(draw: st.DrawFn, longest: int = 5) -> list[Operation]:
     values = st.sampled_from([None, "a", "b"])
     operations = []
     for number in range(draw(st.integers(1, longest))):
-        start, length = draw(st.integers(0, 8)), draw(st.integers(1, 6))
+        start = draw(st.integers(0, 8))
+        length = draw(st.integers(1, 6))
         # Two times are never the same: what begins when another ends would be after it for the one, and not
         # for the other.
         times = start + number / 100, start + length + number / 100 + 0.5

@@ -145,7 +145,8 @@ def replace_disk(scene: Scene) -> Iterator[str]:
 @contextmanager
 def jump_clock(scene: Scene) -> Iterator[str]:
     """A node's clock is wrong for a while."""
-    node, seconds = scene.one(), scene.chance.choice((-60, -4, 4, 60))
+    node = scene.one()
+    seconds = scene.chance.choice((-60, -4, 4, 60))
     node.clock.write_text(str(seconds))
     yield f"{node.name} by {seconds} s"
     node.clock.write_text("0")
@@ -198,7 +199,8 @@ def cut_one_way(scene: Scene) -> AbstractContextManager[str]:
 
 def bad_links(scene: Scene) -> AbstractContextManager[str]:
     """All links are slow and lose packets."""
-    loss, delay = scene.chance.choice((0.01, 0.05, 0.2)), scene.chance.choice((0.0, 0.01, 0.1))
+    loss = scene.chance.choice((0.01, 0.05, 0.2))
+    delay = scene.chance.choice((0.0, 0.01, 0.1))
     return _network(scene, f"{loss:.0%} lost, {delay * 1000:.0f} ms", loss=loss, delay=delay)
 
 

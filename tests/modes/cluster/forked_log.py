@@ -45,7 +45,8 @@ def forked_cluster(folder: Path, codes: Sequence[Mapping[str, str]] = ()) -> Ite
         a, b, c, d = sorted(nodes, key=lambda node: node_id(node) not in keepers)
         for node in d, c, b:
             node.stop()
-        data, image = b.directory / "data", b.directory / "image"
+        data = b.directory / "data"
+        image = b.directory / "image"
         shutil.copytree(data, image, ignore=shutil.ignore_patterns("*.sock", "*-socket"))
         start(b)
         write(a, LOST)

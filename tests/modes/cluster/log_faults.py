@@ -48,7 +48,8 @@ def _sizes(node: Node, pattern: str) -> dict[Path, int]:
 
 def _damage(node: Node, harm: Harm, pattern: str, seed: float, earlier: Mapping[Path, int] | None) -> str:
     """Damage files at random offsets, or all that was appended since they had ``earlier`` sizes."""
-    chance, count = random.Random(seed), 0
+    chance = random.Random(seed)
+    count = 0
     for path, size in sorted(_sizes(node, pattern).items()):
         offset = int(chance.random() * size) if earlier is None else earlier.get(path, 0)
         if offset < size:
@@ -87,7 +88,8 @@ def shorten_log(scene: Scene) -> Iterator[str]:
 
 def lose_last_writes(scene: Scene, behind: Node, damaged: Node, how: str, write: Callable[[], None]) -> str:
     """Stop one node, let the others acknowledge writes, kill them, and damage these writes in one log."""
-    log, copy = log_folder(damaged), damaged.directory / "earlier-log"
+    log = log_folder(damaged)
+    copy = damaged.directory / "earlier-log"
     damaged.signal(SIGSTOP)
     earlier = _sizes(damaged, "*.blk")
     shutil.copytree(log, copy)
@@ -112,7 +114,8 @@ def _wait_for_writes(scene: Scene) -> None:
 
 def _start_first(scene: Scene, *nodes: Node) -> None:
     """Return when these nodes acknowledge writes or have ended, or after the time for an election."""
-    launched, end = scene.load.traffic.now(), time.monotonic() + ELECTION_SECONDS
+    launched = scene.load.traffic.now()
+    end = time.monotonic() + ELECTION_SECONDS
     for node in nodes:
         node.launch()
     while time.monotonic() < end and not all(node.has_ended for node in nodes):

@@ -147,7 +147,8 @@ async def check(
     """Start servers on what is left of a power cut. Raises AssertionError for what is lost."""
     folders = []
     for number, done in enumerate(recording.disks):
-        disk, happened = Disk(journal=not strict), [entry for when, entry in done if when < at]
+        disk = Disk(journal=not strict)
+        happened = [entry for when, entry in done if when < at]
         disk.play(happened)
         folders.append(folder / f"member-{number}")
         luck = f"{seed} {number}"
@@ -169,7 +170,8 @@ async def cut(
     ``messages``: of each writer, in each life of the servers.
     """
     recording = await record(folder / "recorded", program, members, messages)
-    chance, faults = random.Random(seed), []
+    chance = random.Random(seed)
+    faults = []
     times = [when for when, entry in recording.disks[0] if entry.kind is Kind.REPLY]
     at_once = asyncio.Semaphore(AT_ONCE)
 

@@ -131,7 +131,8 @@ def test_restarted_log_begins_without_a_node_that_fails_during_the_restart(tmp_p
         intact, damaged, behind = nodes = list(named.values())
         start(damaged, behind)
         wait_for_result((damaged, behind))
-        host, secret = damaged.settings["cluster"]["bind_addr"], damaged.settings["cluster"]["secret"]
+        host = damaged.settings["cluster"]["bind_addr"]
+        secret = damaged.settings["cluster"]["secret"]
 
         async def begin_with_three_copies() -> None:
             asking = Client(Membership(Member("tests", "")), secret.encode())

@@ -50,7 +50,8 @@ def lose_zone(nodes: Sequence[Node]) -> None:
         node.kill()
         node.lose_disk()
     cluster: Any = nodes[2].settings["cluster"]
-    peers, secret = tuple(cluster["peers"]), Secret(cluster["secret"])
+    peers = tuple(cluster["peers"])
+    secret = Secret(cluster["secret"])
     group = meta_group(ClusterSettings(bind_addr=nodes[2].address, peers=peers, secret=secret))
     assert group is not None
     wait_for(lambda: not asyncio.run(group.quorum(())).has_leader, "servers without a leader", PATIENCE)

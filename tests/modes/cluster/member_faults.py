@@ -13,7 +13,8 @@ from tests.support.cluster.cluster_nodes import Node
 from tests.support.cluster.node_disk import NodeDisk
 from tests.support.waiting import wait_for
 
-FEWEST_MEMBERS, MOST_MEMBERS = 3, 5
+FEWEST_MEMBERS = 3
+MOST_MEMBERS = 5
 
 
 @contextmanager

@@ -67,7 +67,9 @@ def _mend(scene: Scene, status: Mapping[str, Any]) -> None:
     by_address = {node.address: node for node in scene.nodes}
     nodes = {member["id"]: by_address[member["address"]] for member in status["nodes"]}
     for problem in status["problems"]:
-        kind, remedy, node = problem["kind"], problem["remedy"], nodes[problem["node"]]
+        kind = problem["kind"]
+        remedy = problem["remedy"]
+        node = nodes[problem["node"]]
         if "bleepstore cluster restart-log" in remedy:
             if cluster_action(scene, "restart-log").returncode:
                 continue  # the nodes may have elected a leader with the whole log

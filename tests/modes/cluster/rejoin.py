@@ -35,7 +35,8 @@ from keyspace import FLAT
 from tests.support.waiting import wait_for
 
 CLIENTS = 24
-SMALL, LARGE = 1000, 20_000
+SMALL = 1000
+LARGE = 20_000
 PATIENCE = 3600.0
 INTERVAL = 10
 """Seconds between two rounds of upkeep."""
@@ -114,7 +115,9 @@ def measure(nodes: list[Node], files: int) -> None:
     start = time.monotonic()
     put(nodes, files)
     print(f"{files} files in {time.monotonic() - start:.0f} s", flush=True)
-    new, times, ending = nodes[2], list[float](), threading.Event()
+    new = nodes[2]
+    times = list[float]()
+    ending = threading.Event()
     asking = threading.Thread(target=ask_on, args=(nodes[0], ending, times))
     asking.start()
     try:

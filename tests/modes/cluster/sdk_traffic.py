@@ -40,7 +40,9 @@ def traffic(
     With ``objects``, they keep two of three objects, and add them to it. ``large``: the size in bytes of
     every eighth object. Raises what a client saw.
     """
-    writes, seen, ending = list[tuple[float, float]](), list[Exception](), threading.Event()
+    writes = list[tuple[float, float]]()
+    seen = list[Exception]()
+    ending = threading.Event()
 
     def write(request: Callable[..., object], **arguments: object) -> None:
         sent = time.monotonic()

@@ -135,7 +135,8 @@ def silences(
     try:
         for at, node in enumerate(nodes):
             wait_for(lambda: all(len(writer.written) > 5 for writer in writers), "writes through each node")
-            start, began = time.monotonic(), datetime.now()
+            start = time.monotonic()
+            began = datetime.now()
             with KINDS[kind](nodes, network, at):
                 time.sleep(seconds)
                 for writer in writers:

@@ -108,7 +108,8 @@ def test_node_copies_database_after_a_read_found_damage(nodes: list[Node]) -> No
 def test_node_with_flipped_rights_allows_nothing_and_copies_database(
     nodes: list[Node], table: str, text: str, workers: int
 ) -> None:
-    node, denied = nodes[1], {"Action": "s3:GetObjectTagging", "Resource": "arn:aws:s3:::bucket/*"}
+    node = nodes[1]
+    denied = {"Action": "s3:GetObjectTagging", "Resource": "arn:aws:s3:::bucket/*"}
     policy = {"Statement": [{"Effect": "Deny", "Principal": "*", **denied}]}
     client(node).put_bucket_policy(Bucket="bucket", Policy=json.dumps(policy))
     if table == "iam":
@@ -155,7 +156,8 @@ def test_node_that_cannot_open_its_database_gets_it_from_the_others(nodes: list[
 
 @pytest.mark.full
 def test_node_with_damaged_write_ahead_log_gets_the_database_from_the_others(nodes: list[Node]) -> None:
-    node, log = nodes[2], Path(f"{database(nodes[2])}-wal")
+    node = nodes[2]
+    log = Path(f"{database(nodes[2])}-wal")
     for key in KEYS:
         client(node).put_object(Bucket="bucket", Key=key, Body=key.encode())
     node.kill()

@@ -32,7 +32,8 @@ def is_set(s3):
 
 def test_default_and_its_actions_are_refused_until_the_node_of_release_0_5_is_upgraded(tmp_path):
     with running(tmp_path, None, codes=[environment_of("75fe60f", tmp_path / "code")]) as nodes:
-        old, s3 = nodes[0], client(nodes[1])
+        old = nodes[0]
+        s3 = client(nodes[1])
         s3.create_bucket(Bucket="photos")
         set_default(s3, "photos", "STANDARD")
         with refused(503, "SlowDown"):

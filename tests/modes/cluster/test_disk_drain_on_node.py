@@ -16,9 +16,11 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_drain_of_a_nodes_first_disk_keeps_all_its_copies(tmp_path: Path) -> None:
-    body, keys = os.urandom(200_000), [f"key{number}" for number in range(12)]
+    body = os.urandom(200_000)
+    keys = [f"key{number}" for number in range(12)]
     with running(tmp_path, None, count=3) as nodes:
-        node, disk = nodes[0], tmp_path / "second"
+        node = nodes[0]
+        disk = tmp_path / "second"
         with closing(client(node)) as s3:
             s3.create_bucket(Bucket="photos")
             for key in keys:

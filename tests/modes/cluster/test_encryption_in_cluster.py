@@ -109,7 +109,8 @@ def test_node_with_a_damaged_data_key_copies_the_database(cluster: Cluster) -> N
 
 def test_search_for_plain_bytes_finds_them_in_log_and_metadata(cluster: Cluster) -> None:
     """Names of objects are not encrypted."""
-    node, name = cluster.nodes[0], "name-" * 40
+    node = cluster.nodes[0]
+    name = "name-" * 40
     version = write(client(node, ATTEMPTS), name, "s3", "empty")
     files = cluster._replace(versions=[version._replace(parts=[name.encode()])]).exposed(node.directory)
     folders = {path.relative_to(node.directory / "data").parts[0] for path in files}
@@ -120,7 +121,9 @@ def test_search_for_plain_bytes_finds_them_in_log_and_metadata(cluster: Cluster)
 def test_renamed_page_with_annotation_is_served_by_all_nodes(cluster: Cluster) -> None:
     """The page is a file and the annotation has the maximum size. Each step goes to another node."""
     first, second, third = clients = [client(node, ATTEMPTS) for node in cluster.nodes]
-    page, text, note = b"<p>" * 50_000, b"note" * 2**18, {"Bucket": "site", "AnnotationName": "note"}
+    page = b"<p>" * 50_000
+    text = b"note" * 2**18
+    note = {"Bucket": "site", "AnnotationName": "note"}
     read = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"}
     first.create_bucket(Bucket="site")
     second.put_bucket_policy(Bucket="site", Policy=json.dumps({"Statement": [read]}))
@@ -189,7 +192,8 @@ def fails_with_500(request: Callable[[], object]) -> bool:
 @pytest.mark.full
 def test_node_without_root_key_repairs_its_lost_disk(cluster: Cluster, tmp_path: Path) -> None:
     """It answers 500 for encrypted objects until it has the key."""
-    nodes, node = cluster.nodes, cluster.nodes[2]
+    nodes = cluster.nodes
+    node = cluster.nodes[2]
     missing = tmp_path / "root.key"
     cluster.wait_until_equal()
     node.kill()

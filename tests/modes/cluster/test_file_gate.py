@@ -33,7 +33,9 @@ def probe(node, query="?files=true"):
 
 def test_node_with_empty_disk_is_ready_and_passes_the_gate_only_with_its_files(tmp_path):
     with running(tmp_path, None) as nodes:
-        node, s3, released = nodes[2], client(nodes[0]), tmp_path / "released"
+        node = nodes[2]
+        s3 = client(nodes[0])
+        released = tmp_path / "released"
         for one in nodes:
             run("health", one.url, "--files", "--wait", PATIENCE)
         s3.create_bucket(Bucket="files")

@@ -32,7 +32,9 @@ def runs_tasks(node: Node) -> bool:
 @pytest.mark.full
 def test_job_continues_on_another_node_and_copies_each_object_once(tmp_path: Path) -> None:
     with running(tmp_path, None, prelude=ANNOUNCING) as nodes:
-        s3, keys, jobs = client(nodes[0]), [f"{number:02}" for number in range(80)], []
+        s3 = client(nodes[0])
+        keys = [f"{number:02}" for number in range(80)]
+        jobs = []
         for bucket in ("source", "target"):
             s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket="target", VersioningConfiguration={"Status": "Enabled"})

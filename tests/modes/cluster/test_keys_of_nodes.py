@@ -108,7 +108,8 @@ def test_node_without_a_key_is_not_ready_unless_all_nodes_lack_it(nodes, file, k
 def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     first, second, third = nodes
     wait_until_resolved(first)
-    names, before = [name_of(node) for node in nodes], generations(first)
+    names = [name_of(node) for node in nodes]
+    before = generations(first)
     add_key(first)
     copy_key(first, second)
     output = Command(first, "key", "rotate", then=["--skip-silent-nodes"]).finish(2)

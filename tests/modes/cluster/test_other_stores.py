@@ -51,7 +51,8 @@ def found_and_stop(members):
 )
 def test_members_return_beside_an_empty_store_and_keep_serving(tmp_path, discovery, founder):
     with stopped_nodes(tmp_path, 6, discovery=discovery) as nodes:
-        members, strangers = nodes[:3], nodes[3:]
+        members = nodes[:3]
+        strangers = nodes[3:]
         everyone = [node.address for node in nodes]
         configure(members, peers=everyone[:3])
         configure(strangers, peers=everyone[3:])
@@ -78,7 +79,8 @@ def test_members_return_beside_an_empty_store_and_keep_serving(tmp_path, discove
 
 def test_added_pods_found_no_store_and_join_when_the_members_return(tmp_path):
     with stopped_nodes(tmp_path, 6, discovery="dns") as nodes:
-        members, added = nodes[:3], nodes[3:]
+        members = nodes[:3]
+        added = nodes[3:]
         for number, node in enumerate(nodes):
             configure([node], pod_name=f"store-{number}")
         found_and_stop(members)
@@ -125,7 +127,8 @@ def test_nodes_found_one_store_with_a_node_of_the_last_release(tmp_path, discove
 
 def test_new_nodes_found_no_store_beside_a_member_that_is_still_starting(tmp_path):
     with stopped_nodes(tmp_path, 6, discovery="dns") as nodes:
-        members, new = nodes[:3], nodes[3:]
+        members = nodes[:3]
+        new = nodes[3:]
         found_and_stop(members)
         gate = tmp_path / "gate"
         members[0].prelude += SLOW_START.format(gate=str(gate))
@@ -171,7 +174,8 @@ def test_cluster_without_the_name_of_its_log_can_be_downgraded_node_by_node(tmp_
 def test_node_copies_no_metadata_from_a_restored_copy_of_its_store(tmp_path):
     """Both stores have the same id, so only the name of the log tells them apart."""
     with stopped_nodes(tmp_path, 6) as nodes:
-        members, strangers = nodes[:3], nodes[3:]
+        members = nodes[:3]
+        strangers = nodes[3:]
         for group in (members, strangers):
             configure(group, peers=[node.address for node in group])
         start_together(members)

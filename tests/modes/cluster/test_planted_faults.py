@@ -32,7 +32,8 @@ def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(t
     code["PYTHONPATH"] += ":" + install_plugins(tmp_path / "plugins")["PYTHONPATH"]
     code["BLEEPSTORE_PLUGINS_DISABLED"] = "planted-faults"  # it imports the current code
     with running(tmp_path, None, codes=[code] * 3) as nodes:
-        (behind, damaged, intact), traffic = nodes, Traffic()
+        (behind, damaged, intact) = nodes
+        traffic = Traffic()
         scene = Scene(nodes, None, None, random.Random(0), Load(traffic))
         with closing(Client(traffic, intact, "client")) as client:
             client.create_bucket()
@@ -61,7 +62,8 @@ def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(t
 def test_clients_find_files_that_a_careless_drain_has_dropped(tmp_path: Path) -> None:
     storage = {"replicas": 1, "sync": 1}
     with running(tmp_path, None, planted="careless repair", storage=storage) as nodes:
-        traffic, drained = Traffic(), nodes[0]
+        traffic = Traffic()
+        drained = nodes[0]
         with closing(Client(traffic, drained, "client")) as client:
             client.create_bucket()
             while len(drained.files()) < 5:

@@ -40,7 +40,8 @@ def test_jobs_wait_and_numbers_rise_after_restore_export_and_leave(tmp_path: Pat
         old.kill()
     run("restore", tmp_path / "node-1" / "data", tmp_path / "backup")
     with running(tmp_path, None, prelude=NO_TASKS) as nodes:
-        node, data = nodes[0], nodes[0].directory / "data"
+        node = nodes[0]
+        data = nodes[0].directory / "data"
         for each in nodes:
             wait_for_kind(each, "restored-jobs")
         session = request_session(node.url, FIRST)

@@ -40,7 +40,8 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
-RELEASE, LEVEL_OF_RELEASE = "d012972", 10
+RELEASE = "d012972"
+LEVEL_OF_RELEASE = 10
 
 
 @contextmanager
@@ -104,7 +105,8 @@ def test_keys_work_on_all_nodes_and_no_file_has_their_secrets(nodes, keys):
 
 
 def test_session_ends_on_each_node_when_its_parent_does(nodes, keys):
-    parent, session = keys["chosen"], keys["session of chosen"]
+    parent = keys["chosen"]
+    session = keys["session of chosen"]
     assert [(reads(node.url, parent), reads(node.url, session)) for node in nodes] == [(ALL, NARROWED)] * 3
     set_status(nodes[1].url, parent, "Inactive")
     for node in nodes:

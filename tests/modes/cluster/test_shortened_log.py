@@ -86,7 +86,8 @@ def test_log_is_restarted_although_peers_names_former_nodes(tmp_path):
 
 def test_log_is_restarted_with_two_of_five_members_dead_and_they_return(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5) as nodes:
-        living, dead = nodes[:3], nodes[3:]
+        living = nodes[:3]
+        dead = nodes[3:]
         wait_for(lambda: sum(member["in_service"] for member in nodes[0].status()["nodes"]) == 5)
         client(nodes[0]).create_bucket(Bucket="bucket")
         for key in KEYS:

@@ -36,7 +36,8 @@ def patient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def fill(nodes: list[Node], count: int) -> list[str]:
-    clients, keys = [client(node) for node in nodes], [f"first-{number}" for number in range(count)]
+    clients = [client(node) for node in nodes]
+    keys = [f"first-{number}" for number in range(count)]
     clients[0].create_bucket(Bucket="bucket")
     for key, s3 in zip(keys, itertools.cycle(clients)):
         s3.put_object(Bucket="bucket", Key=key, Body=content(key, SIZE))
@@ -52,8 +53,10 @@ def read_all(node: Node, keys: list[str]) -> None:
 @contextmanager
 def clients_at_work(nodes: list[Node], keys: list[str]) -> Iterator[None]:
     """Write new objects, which may be repeated, and read objects, which must succeed at once."""
-    end, chance = threading.Event(), random.Random(0)
-    writers, readers = [client(node) for node in nodes], [impatient_client(node) for node in nodes]
+    end = threading.Event()
+    chance = random.Random(0)
+    writers = [client(node) for node in nodes]
+    readers = [impatient_client(node) for node in nodes]
 
     def write() -> None:
         while not end.wait(0.2):
@@ -97,7 +100,9 @@ def copies(nodes: list[Node]) -> set[int]:
 
 def test_two_drained_nodes_leave_together(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5) as nodes:
-        first, staying, leaving = nodes[0], nodes[:3], nodes[3:]
+        first = nodes[0]
+        staying = nodes[:3]
+        leaving = nodes[3:]
         keys = fill(nodes, 60)
         wait_until_green(first)
         files = safe_files(nodes)
@@ -121,7 +126,8 @@ def test_two_drained_nodes_leave_together(tmp_path: Path) -> None:
 
 def test_nodes_leave_one_at_a_time_after_a_green_status(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5) as nodes:
-        first, staying = nodes[0], nodes[:3]
+        first = nodes[0]
+        staying = nodes[:3]
         keys = fill(nodes, 60)
         wait_until_green(first)
         files = safe_files(nodes)
@@ -140,7 +146,8 @@ def test_nodes_leave_one_at_a_time_after_a_green_status(tmp_path: Path) -> None:
 def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_path: Path) -> None:
     with running(tmp_path, None, storage={"replicas": 1, "sync": 1}) as nodes:
         first, _, third = nodes
-        keys, name = fill(nodes, 12), node_id(third)
+        keys = fill(nodes, 12)
+        name = node_id(third)
         wait_until_green(first)
         succeed(first, "drain", name)
         assert third.stop() == 0

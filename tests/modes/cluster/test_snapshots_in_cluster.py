@@ -76,7 +76,8 @@ def test_copies_are_exact_on_all_nodes_after_one_was_killed(tmp_path, lost):
 
 def test_copies_are_refused_until_the_node_of_release_0_4_is_upgraded(tmp_path):
     with running(tmp_path, None, codes=[environment_of("bc53116", tmp_path / "code")]) as nodes:
-        old, s3 = nodes[0], client(nodes[1])
+        old = nodes[0]
+        s3 = client(nodes[1])
         objects = fill(s3)
         for kind in ("snapshots", "forks"):
             with pytest.raises(Refusal, match="older release") as caught:

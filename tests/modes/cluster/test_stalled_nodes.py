@@ -22,7 +22,8 @@ from bleepstore_metadata_raft import in_service
 in_service.PROBATION = (3_600_000, 3_600_000)
 """
 """A prelude. One stall has the effect of many, and a write that waits for the probation never succeeds."""
-SMALL, FILE = b"small", b"file" * 100_000
+SMALL = b"small"
+FILE = b"file" * 100_000
 LAST_WITH_LONG_PAUSES = "8492c8f"
 
 
@@ -35,7 +36,8 @@ def write_through(nodes: Sequence[Node]) -> None:
     """Each node must accept both kinds of objects, and the first node must return them at once."""
     for node in nodes:
         for body in SMALL, FILE:
-            target, unique = f"/stalls/{node.name}", body + os.urandom(8)
+            target = f"/stalls/{node.name}"
+            unique = body + os.urandom(8)
             put(node, target, unique)
             with S3Client(nodes[0].port) as s3:
                 assert s3.ask("GET", target).body == unique

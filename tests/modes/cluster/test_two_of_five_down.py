@@ -23,7 +23,8 @@ ADVICE = "some files may be unreadable"
 
 
 def fill(node: Node, count: int) -> list[str]:
-    s3, keys = client(node), [f"key-{number}" for number in range(count)]
+    s3 = client(node)
+    keys = [f"key-{number}" for number in range(count)]
     s3.create_bucket(Bucket="bucket")
     for key in keys:
         s3.put_object(Bucket="bucket", Key=key, Body=content(key, SIZE))
@@ -36,7 +37,8 @@ def printed_status(node: Node) -> str:
 
 def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5, cluster=FILES) as nodes:
-        first, stopped = nodes[0], nodes[3:]
+        first = nodes[0]
+        stopped = nodes[3:]
         wait_until_green(first)
         code, text = cluster(first, "status")
         assert (code, ADVICE in text) == (0, True)

@@ -114,7 +114,8 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
 @pytest.mark.full
 def test_markers_with_a_deletion_id_are_alike_on_a_node_of_release_0_4(tmp_path: Path) -> None:
     with running(tmp_path / "nodes", None, codes=[environment_of("bc53116", tmp_path / "code")]) as nodes:
-        old, new = client(nodes[0]), client(nodes[1])
+        old = client(nodes[0])
+        new = client(nodes[1])
         new.create_bucket(Bucket="photos")
         new.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
         header = {"x-bleepstore-deletion-id": "de1e7e012345"}
@@ -137,7 +138,8 @@ def test_undo_to_a_snapshot_on_each_node_changes_the_bucket_on_all_nodes(tmp_pat
         clients[1].delete_object(Bucket="photos", Key="cats/large")
         for key in ("cats/replaced", "cats/new"):
             clients[1].put_object(Bucket="photos", Key=key, Body=b"new")
-        changed, snapshot = contents(clients[1]), "monday"
+        changed = contents(clients[1])
+        snapshot = "monday"
 
         for node, expected in zip(nodes, (BEFORE, changed, BEFORE), strict=True):
             command = ("undo", "photos", "--snapshot", snapshot, "--json", "--endpoint", node.url)

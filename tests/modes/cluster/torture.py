@@ -121,9 +121,11 @@ def _turns(faults: Sequence[Fault], chance: random.Random, seconds: float) -> It
 
 
 def _judge(scene: Scene, report: Report) -> None:
-    traffic, nodes = scene.load.traffic, scene.nodes
+    traffic = scene.load.traffic
+    nodes = scene.nodes
     print(f"{traffic.now():7.1f} reading all keys through each node, and checking the answers", flush=True)
-    report.answers, report.remedies = dict(sorted(traffic.answers.items())), scene.remedies
+    report.answers = dict(sorted(traffic.answers.items()))
+    report.remedies = scene.remedies
     report.recoveries = scene.recoveries
     for node in nodes:
         with closing(Client(traffic, node, "last")) as reader:
@@ -131,7 +133,8 @@ def _judge(scene: Scene, report: Report) -> None:
                 node.call(reader.read_all)
             except (AssertionError, TimeoutError) as error:
                 traffic.faults.append(f"{node.name}: {error}")
-    report.history, report.faults = traffic.history, list(traffic.faults)
+    report.history = traffic.history
+    report.faults = list(traffic.faults)
     report.violations = list(violations(traffic.history))
     with running_porcupine() as porcupine:
         report.verdicts = porcupine.verdicts(traffic.history)
@@ -224,12 +227,16 @@ def main() -> int:
     """Run from the command line."""
     options = _options()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that no node outlives this
-    folder, commit = Path(tempfile.mkdtemp(prefix="torture-")), _commit()
+    folder = Path(tempfile.mkdtemp(prefix="torture-"))
+    commit = _commit()
     print(f"seed {options.seed}, files in {folder}")
-    postgres, network, no_disk = None, None, why_no_disk(folder)
+    postgres = None
+    network = None
+    no_disk = why_no_disk(folder)
     with ExitStack() as ending:
         if options.log == "postgres":
-            postgres, no_network = PostgresPair(folder / "postgres"), "the database has no such network"
+            postgres = PostgresPair(folder / "postgres")
+            no_network = "the database has no such network"
             ending.callback(postgres.kill)
             postgres.start()
         else:

@@ -58,7 +58,8 @@ class Report:
 
     def _counts(self) -> Iterator[tuple[str, str]]:
         writes = [one for one in self.history if one.kind == "write"]
-        unknown, refused = sum(one.end == inf for one in writes), sum(one.refused for one in writes)
+        unknown = sum(one.end == inf for one in writes)
+        refused = sum(one.refused for one in writes)
         reads = sum(one.kind == "read" and one.promise != "none" for one in self.history)
         yield "acknowledged writes", f"{len(writes) - unknown - refused:,}"
         yield "writes refused by their condition", f"{refused:,}"

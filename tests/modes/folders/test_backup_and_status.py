@@ -37,7 +37,8 @@ def keys_in(directory: Path) -> list[tuple[str]]:
 
 
 def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnServer, tmp_path: Path) -> None:
-    server, share = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "share"
+    server = started_with_tags(own_server, tmp_path, read_only=False)
+    share = tmp_path / "share"
     assert f"The files in {share} are not included" in run("backup", server.data, tmp_path / "backup")
     assert "contains only the metadata" in run("export", tmp_path / "backup", tmp_path / "out", status=2)
     rewrite_record(server, 1, same_disk=False)
@@ -52,7 +53,8 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
 
 
 def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnServer, tmp_path: Path) -> None:
-    server, backup = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "backup"
+    server = started_with_tags(own_server, tmp_path, read_only=False)
+    backup = tmp_path / "backup"
     run("backup", server.data, backup)
     before = {path: path.read_bytes() for path in backup.iterdir()}
     assert "it has no objects to check" in run("scrub", backup, status=2)
@@ -73,7 +75,8 @@ def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnSe
 
 @pytest.mark.full
 def test_commands_write_nothing_into_served_folder(own_server: OwnServer, tmp_path: Path) -> None:
-    server, share = started_with_tags(own_server, tmp_path, read_only=True), tmp_path / "share"
+    server = started_with_tags(own_server, tmp_path, read_only=True)
+    share = tmp_path / "share"
     before = sorted(share.rglob("*"))
     run("backup", server.data, tmp_path / "backup")
     for command in ("backup", "export"):
@@ -92,7 +95,8 @@ def test_commands_write_nothing_into_served_folder(own_server: OwnServer, tmp_pa
 def test_restore_keeps_rows_while_folders_are_not_mounted(
     own_server: OwnServer, tmp_path: Path, read_only: bool
 ) -> None:
-    server, share = started_with_tags(own_server, tmp_path, read_only=read_only), tmp_path / "share"
+    server = started_with_tags(own_server, tmp_path, read_only=read_only)
+    share = tmp_path / "share"
     server.iam.create_user(UserName="kim")
     server.stop()
     record = json.loads((server.data / RECORD).read_text())

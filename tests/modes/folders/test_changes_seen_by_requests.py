@@ -22,7 +22,8 @@ def etag(content):
 
 @pytest.mark.parametrize("method", ["GET", "HEAD"])
 def test_read_sees_new_changed_and_removed_file(server, folder, method):
-    wire, target = Wire(server), f"/{folder.name}/a/b.txt"
+    wire = Wire(server)
+    target = f"/{folder.name}/a/b.txt"
     assert wire.ask(method, target).status == 404
     for content in (b"new", b"changed"):
         write(folder / "a/b.txt", content)

@@ -83,7 +83,8 @@ def test_only_edit_cuts_running_download(server, folder, change):
 
 
 def test_chmod_and_links_keep_etag_of_large_file(server, folder):
-    path, place = write(folder / "a", bytes(8 * MIB + 1)), {"Bucket": folder.name, "Key": "a"}
+    path = write(folder / "a", bytes(8 * MIB + 1))
+    place = {"Bucket": folder.name, "Key": "a"}
     etag = server.s3.head_object(**place)["ETag"]
     for change in (lambda: path.chmod(0o600), lambda: os.link(path, folder / "b"), (folder / "b").unlink):
         change()
@@ -94,7 +95,8 @@ def test_chmod_and_links_keep_etag_of_large_file(server, folder):
 
 @pytest.mark.full
 def test_chmod_keeps_parts(server, folder):
-    s3, place = server.s3, {"Bucket": folder.name, "Key": "a"}
+    s3 = server.s3
+    place = {"Bucket": folder.name, "Key": "a"}
     upload = {**place, "UploadId": s3.create_multipart_upload(**place)["UploadId"]}
     parts = [
         {"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=body)["ETag"]}

@@ -56,7 +56,8 @@ def refusal(server, method, target, body=None, **headers):
 
 
 def test_folder_that_is_not_mounted_gets_503_and_one_log_line(server, folder):
-    bucket, share = folder.name, share_of(server)
+    bucket = folder.name
+    share = share_of(server)
     server.s3.put_object(Bucket=bucket, Key="a", Body=b"ours")
     mounted = share.rename(share.with_name("mounted"))
     share.mkdir()

@@ -62,7 +62,8 @@ def test_console_shows_progress_of_first_scan(own_server, tmp_path):
     write(tmp_path / "hold-photos")
     server.launch()
     wait_for(lambda: server.log_lines("1 file in"))
-    url, account = server.console, server.accounts[0]
+    url = server.console
+    account = server.accounts[0]
     with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
         keys = {"access_key": account.access_key, "secret_key": account.secret_key}
         assert console.post("/sign-in", data=keys).status_code == 303

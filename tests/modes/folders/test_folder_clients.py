@@ -178,7 +178,8 @@ def test_served_export_has_the_objects_of_its_store(
     own_server: Callable[..., ServerProcess], tmp_path: Path
 ) -> None:
     """An export escapes ``marker/`` and ``both``, which a folder keeps in another way or not at all."""
-    keys, escaped = [*ODD_NAMES, "a//b", "../up", "y" * 300, "both/below"], ["marker/", "both"]
+    keys = [*ODD_NAMES, "a//b", "../up", "y" * 300, "both/below"]
+    escaped = ["marker/", "both"]
     store = ServerProcess(tmp_path / "store")
     try:
         bucket = store.start().bucket(*keys, *escaped)

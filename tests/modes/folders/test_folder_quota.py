@@ -34,7 +34,8 @@ def test_empty_keys_cannot_create_more_folders_than_the_quota_allows(own_server,
 @pytest.mark.full
 def test_moves_cannot_create_more_folders_than_the_quota_allows(own_server):
     server = own_server(settings={"buckets": [{"small": {"quota": 50 * 4096}}]}).start()
-    folder, deep = share_of(server) / "small", "a/" * 60
+    folder = share_of(server) / "small"
+    deep = "a/" * 60
     server.s3.put_object(Bucket="small", Key="k", Body=b"")
     with pytest.raises(ClientError, match="QuotaExceeded"):
         server.s3.rename_object(Bucket="small", Key=f"{deep}k", RenameSource="small/k")

@@ -27,7 +27,8 @@ writing.sync_folders = sync_folders
 
 def test_file_is_found_if_the_folder_returns_after_the_lookup(own_server):
     server = started(own_server(prelude=WITHOUT_SCANS + MOUNTS_AFTER_LOOKUP))
-    bucket, share = server.bucket(), share_of(server)
+    bucket = server.bucket()
+    share = share_of(server)
     write(share / bucket / "a")
     share.rename(share.with_name("drive"))
     share.mkdir()

@@ -38,7 +38,8 @@ def server(own_server):
 
 
 def test_rows_below_excluded_names_are_hidden_and_kept(server):
-    s3, key = exclude(server, "old").s3, HIDDEN[0]
+    s3 = exclude(server, "old").s3
+    key = HIDDEN[0]
     for size in (1, 2, 1000):
         for operation, member in (("list_objects_v2", "Contents"), ("list_object_versions", "Versions")):
             options = {"PaginationConfig": {"PageSize": size}}
@@ -79,7 +80,8 @@ def test_rows_below_excluded_names_are_hidden_and_kept(server):
 
 def test_lifecycle_skips_hidden_rows_and_delete_bucket_waits_for_their_files(server):
     server.settings = {**server.settings, "lifecycle": {"day": "1s"}}
-    s3, folder = exclude(server, "old").s3, share_of(server) / "docs"
+    s3 = exclude(server, "old").s3
+    folder = share_of(server) / "docs"
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
     s3.put_bucket_lifecycle_configuration(Bucket="docs", LifecycleConfiguration={"Rules": [rule]})
     wait_for(lambda: not server.keys("docs"))

@@ -63,7 +63,9 @@ class Place:
 
     def __init__(self, server):
         only = server.settings["storage"]["files"].get("as_bucket")
-        self.server, self.bucket, self.prefix = server, only or server.bucket(), f"{os.urandom(4).hex()}/"
+        self.server = server
+        self.bucket = only or server.bucket()
+        self.prefix = f"{os.urandom(4).hex()}/"
         self.path = share_of(server) / ("" if only else self.bucket) / self.prefix
         for size, name in enumerate(NAMES):
             server.s3.put_object(Bucket=self.bucket, Key=f"{self.prefix}m/{name}", Body=bytes(size))
@@ -124,7 +126,8 @@ def test_rows_wait_while_the_adoption_fails(place):
 
 @pytest.mark.parametrize("requested", [[], below("a")], ids=["scanned", "requested"])
 def test_listing_that_has_passed_the_new_name_gets_the_old_one(place, requested):
-    s3, arguments = place.server.s3, {"Bucket": place.bucket, "Prefix": place.prefix, "MaxKeys": 2}
+    s3 = place.server.s3
+    arguments = {"Bucket": place.bucket, "Prefix": place.prefix, "MaxKeys": 2}
     pages = iter(s3.get_paginator("list_objects_v2").paginate(**arguments))
     entries = next(pages)["Contents"]
     (place.path / "m").rename(place.path / "a")
@@ -158,7 +161,8 @@ def test_folder_that_is_moved_during_a_round_stays_listed(server, target):
 @pytest.mark.full
 def test_rescan_deletes_rows_after_it_has_added_those_of_all_buckets(own_server):
     server = own_server()
-    old, new = write(share_of(server) / "first/old"), write(share_of(server) / "second/other")
+    old = write(share_of(server) / "first/old")
+    new = write(share_of(server) / "second/other")
     started(server).stop()
     old.rename(new.with_name("new"))
     output = server.run("rescan", then=("--fix",), status=1)

@@ -60,7 +60,8 @@ def user_without(server, folder, action):
 
 
 def user_with(server, folder, *statements):
-    iam, name = server.client(service="iam"), folder.name
+    iam = server.client(service="iam")
+    name = folder.name
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="all", PolicyDocument=policy(*statements))
     key = iam.create_access_key(UserName=name)["AccessKey"]
@@ -153,7 +154,8 @@ def test_mv_keeps_the_file_and_moves_empty_folders(mv, folder, private, old, new
 def test_mv_of_a_user_with_one_prefix_moves_empty_folders(server, mv, folder, monkeypatch):
     (write(folder / "kid/a/file").parent / "empty").mkdir()
     listed(server.s3, folder, "kid/a/file")
-    arn, below = f"arn:aws:s3:::{folder.name}", {"StringLike": {"s3:prefix": "kid/*"}}
+    arn = f"arn:aws:s3:::{folder.name}"
+    below = {"StringLike": {"s3:prefix": "kid/*"}}
     listing = allow("s3:ListBucket") | {"Resource": arn, "Condition": below}
     kid = user_with(server, folder, listing, allow("s3:*") | {"Resource": f"{arn}/kid/*"})
     monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", kid.access_key)

@@ -83,7 +83,8 @@ def test_old_names_stay_for_a_paged_listing(place):
 
 
 def test_tags_survive_a_save_by_renaming_and_an_unmount(place):
-    s3, name = place.server.s3, {"Bucket": place.bucket, "Key": f"{place.prefix}m/1.txt"}
+    s3 = place.server.s3
+    name = {"Bucket": place.bucket, "Key": f"{place.prefix}m/1.txt"}
     s3.put_object_tagging(**name, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
     (place.path / "m/1.txt").unlink()
     place.round()
@@ -119,12 +120,14 @@ def test_folder_at_the_top_gets_and_loses_its_rows(server, place):
 
 
 def test_listing_follows_random_changes_of_names(place):
-    chance, names = random.Random(SEED), ["a", "a.", "a.b", "a-", "a0", "b", "é", "m", "z"]
+    chance = random.Random(SEED)
+    names = ["a", "a.", "a.b", "a-", "a0", "b", "é", "m", "z"]
     for _ in range(rounds(15, 200)):
         for _ in range(6):
             paths = sorted(place.path.rglob("*"))
             new = chance.choice([place.path, *filter(os.path.isdir, paths)]) / chance.choice(names)
-            old, action = chance.choice(paths or [new]), chance.randrange(8)
+            old = chance.choice(paths or [new])
+            action = chance.randrange(8)
             if new.exists():
                 continue
             if action < 6 or not paths:

@@ -81,7 +81,8 @@ def test_console_is_told_that_files_cannot_be_changed(server):
 
 
 def test_configurations_that_would_write_or_delete_are_refused(server):
-    s3, report = server.s3, {"Enabled": True, "Bucket": arn("data"), "Format": "Report_CSV_20180820"}
+    s3 = server.s3
+    report = {"Enabled": True, "Bucket": arn("data"), "Format": "Report_CSV_20180820"}
     for request in (
         lambda: s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration=EXPIRY),
         lambda: s3.put_bucket_logging(Bucket="data", BucketLoggingStatus=LOGGING),

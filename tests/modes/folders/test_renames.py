@@ -38,7 +38,8 @@ def properties(s3, bucket, key):
 
 
 def test_rename_keeps_the_file_and_its_row(server, folder):
-    s3, bucket = server.s3, folder.name
+    s3 = server.s3
+    bucket = folder.name
     s3.put_object(Bucket=bucket, Key="a/old", Body=b"pay", Tagging="kind=pay", Metadata={"by": "me"})
     s3.delete_public_access_block(Bucket=bucket)
     s3.delete_bucket_ownership_controls(Bucket=bucket)
@@ -59,7 +60,8 @@ def test_file_of_another_program_is_renamed_in_both_layouts(own_server, tmp_path
     path = write(top / "old")
     path.chmod(0o600)
     os.utime(path, (YEAR_2009, YEAR_2009))
-    running, before = own_server(), facts(path)
+    running = own_server()
+    before = facts(path)
     running.settings["storage"]["files"]["as_bucket"] = as_bucket
     s3 = started(running).s3
     s3.rename_object(Bucket="photos", Key="old/new", RenameSource="old")
@@ -68,7 +70,8 @@ def test_file_of_another_program_is_renamed_in_both_layouts(own_server, tmp_path
 
 
 def test_conditions_see_the_files_of_other_programs(server, folder):
-    s3, bucket = server.s3, folder.name
+    s3 = server.s3
+    bucket = folder.name
     etag = s3.put_object(Bucket=bucket, Key="old", Body=b"first")["ETag"]
     write(folder / "old", b"second")
     write(folder / "new", b"theirs")
@@ -94,7 +97,8 @@ def test_retry_with_the_token_changes_nothing(server, folder):
 
 
 def test_caller_without_the_right_creates_no_row(server, folder):
-    iam, name = server.client(service="iam"), folder.name
+    iam = server.client(service="iam")
+    name = folder.name
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="put", PolicyDocument=policy(allow("s3:PutObject")))
     key = iam.create_access_key(UserName=name)["AccessKey"]
@@ -117,7 +121,8 @@ def test_links_and_excluded_names_are_neither_source_nor_destination(server, fol
 
 @pytest.mark.full
 def test_parts_and_annotations_stay(server, folder):
-    s3, place = server.s3, {"Bucket": folder.name, "Key": "old"}
+    s3 = server.s3
+    place = {"Bucket": folder.name, "Key": "old"}
     upload = s3.create_multipart_upload(**place)["UploadId"]
     etag = s3.upload_part(**place, UploadId=upload, PartNumber=1, Body=b"part")["ETag"]
     parts = {"Parts": [{"PartNumber": 1, "ETag": etag}]}

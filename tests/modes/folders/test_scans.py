@@ -48,7 +48,8 @@ def change_mode(path, mode):
 
 
 def test_listing_follows_random_changes(server, folder):
-    chance, expected = random.Random(1), {}
+    chance = random.Random(1)
+    expected = {}
     names = [
         f"{parent}{name}" for parent in ("", "a/", "a-b/", "a/é/") for name in ("0", "z", "ü", "😀", "￮")
     ]
@@ -84,7 +85,9 @@ def test_deleted_buckets_do_not_return(server):
 
 @pytest.mark.full
 def test_large_file_has_multipart_etag_and_can_be_read_and_copied(server, folder, tmp_path):
-    content, s3, place = bytes(8 * MIB + 1), server.s3, {"Bucket": folder.name, "Key": "large"}
+    content = bytes(8 * MIB + 1)
+    s3 = server.s3
+    place = {"Bucket": folder.name, "Key": "large"}
     # A file gets no MD5 if it keeps changing while the scan reads it.
     write(tmp_path / "small", content[1:]).rename(folder / "small")
     wait_for_row(server, write(folder / "large", content))
@@ -113,7 +116,9 @@ def test_types_are_guessed_and_dates_are_limited(server, folder):
 
 
 def test_chmod_keeps_etag_and_checksum_but_other_bytes_with_the_same_mtime_do_not(server, folder):
-    s3, place, path = server.s3, {"Bucket": folder.name, "Key": "file"}, folder / "file"
+    s3 = server.s3
+    place = {"Bucket": folder.name, "Key": "file"}
+    path = folder / "file"
     upload = {**place, "UploadId": s3.create_multipart_upload(**place, ChecksumAlgorithm="CRC32")["UploadId"]}
     part = s3.upload_part(**upload, PartNumber=1, Body=b"first", ChecksumAlgorithm="CRC32")
     parts = [{"PartNumber": 1, "ETag": part["ETag"], "ChecksumCRC32": part["ChecksumCRC32"]}]
@@ -241,7 +246,8 @@ Reading.stat = stat
 @pytest.mark.parametrize("by", ["scan", pytest.param("request", marks=pytest.mark.full)])
 def test_file_that_is_missing_for_a_moment_keeps_its_tags(own_server, tmp_path, by):
     rounds = QUICK_ROUNDS if by == "scan" else WITHOUT_SCANS
-    server, path = started(own_server(prelude=rounds + SAVE_BY_RENAME)), tmp_path / "share/notes/text"
+    server = started(own_server(prelude=rounds + SAVE_BY_RENAME))
+    path = tmp_path / "share/notes/text"
     server.s3.create_bucket(Bucket="notes")
     server.s3.put_object(Bucket="notes", Key="text", Body=b"text", Tagging="secret=yes")
     wait_for_row(server, path)

@@ -170,7 +170,8 @@ Hooks.all = with_wrapper
 
 @pytest.mark.full
 def test_storage_wrapper_around_folder_is_refused(here: Path, server: ServerProcess) -> None:
-    before, server.prelude = tree(here / "share"), WRAPPER
+    before = tree(here / "share")
+    server.prelude = WRAPPER
     with pytest.raises(RuntimeError, match="ForwardingBackend wraps the served folder"):
         server.start()
     assert tree(here / "share") == before
@@ -193,7 +194,8 @@ def test_store_of_another_kind_is_refused(
 @pytest.mark.full
 def test_start_without_files_option_warns_and_can_be_undone(here: Path, server: ServerProcess) -> None:
     warning = "has photos/, which this new store does not serve"
-    before, arguments = tree(here / "share"), server.arguments
+    before = tree(here / "share")
+    arguments = server.arguments
     server.arguments = ["serve", str(here / "share"), "--port", "0", "--console-address", "off"]
     server.start().stop()
     assert warning in server.log.read_text()

@@ -41,7 +41,9 @@ def http():
 
 def test_workers_agree_about_changing_files(server, folder):
     def change(number):
-        wire, path, target = Wire(server), folder / f"{number}", f"/{folder.name}/{number}"
+        wire = Wire(server)
+        path = folder / f"{number}"
+        target = f"/{folder.name}/{number}"
         for size in range(1, 6):
             write(path, b"x" * size)
             assert wire.ask("HEAD", target).headers["content-length"] == str(size)
@@ -139,7 +141,8 @@ def test_access_log_that_cannot_be_file_waits_and_stops_no_other_log(server, fol
 
 
 def test_features_that_need_versions_are_refused(server, folder):
-    s3, bucket = server.s3, folder.name
+    s3 = server.s3
+    bucket = folder.name
     write(folder / "a")
     for request in (
         lambda: s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"}),

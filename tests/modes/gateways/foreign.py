@@ -52,7 +52,8 @@ class Cloud(ABC):
 
 class Aws(Cloud):
     def __init__(self, client: Any, bucket: str) -> None:
-        self._client, self._bucket = client, bucket
+        self._client = client
+        self._bucket = bucket
 
     def put(self, name: str, held: Held) -> None:
         from boto3.s3.transfer import TransferConfig
@@ -89,7 +90,8 @@ class Google(Cloud):
 
     def put(self, name: str, held: Held) -> None:
         blob = self._bucket.blob(name, chunk_size=PART // 262144 * 262144)
-        blob.metadata, blob.cache_control = dict(held.metadata), held.cache_control
+        blob.metadata = dict(held.metadata)
+        blob.cache_control = held.cache_control
         blob.content_encoding = held.content_encoding
         blob.upload_from_file(io.BytesIO(held.body), size=len(held.body), content_type=held.content_type)
 

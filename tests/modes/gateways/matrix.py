@@ -29,7 +29,8 @@ REPORTS = ROOT / "build/gateways"
 
 def run(name: str, output: Path, expression: str | None) -> Verdict:
     """One gateway, from the start of its upstream to the verdict."""
-    results, trouble = [], ""
+    results = []
+    trouble = ""
     directory = Path(tempfile.mkdtemp(prefix="bleepstore-gateways-"))
     try:
         with gateway(name, directory) as server:

@@ -44,7 +44,9 @@ class Moving:
     """One gateway and what is behind it. Each check begins where the one before has ended."""
 
     def __init__(self, name: str, directory: Path, upstream: Upstream, cloud: Cloud) -> None:
-        self._directory, self._upstream, self._cloud = directory, upstream, cloud
+        self._directory = directory
+        self._upstream = upstream
+        self._cloud = cloud
         self._server = server_of(name, directory / "gateway", upstream)
         self._expected = dict(KEPT)
         self.checks: tuple[tuple[str, Callable[[], None]], ...] = (

@@ -21,7 +21,8 @@ from tests.support.server import ServerProcess
 
 pytestmark = pytest.mark.system
 
-SMALL, LARGE = b"a small body", os.urandom((5 << 20) + 1)
+SMALL = b"a small body"
+LARGE = os.urandom((5 << 20) + 1)
 SECRET = b"thirty-two bytes of a secret key"
 KEY = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": SECRET}
 OTHER_KEY = KEY | {"SSECustomerKey": bytes(32)}
@@ -102,7 +103,8 @@ def check_writes(gateway: Gateway) -> None:
 
 
 def check_copies(gateway: Gateway) -> None:
-    s3, source = gateway.s3, {"CopySource": "photos/small", **SOURCE_KEY}
+    s3 = gateway.s3
+    source = {"CopySource": "photos/small", **SOURCE_KEY}
     place = {"Bucket": "photos", "Key": "parts"}
     place["UploadId"] = s3.create_multipart_upload(**place, **KEY)["UploadId"]
     first = s3.upload_part(**place, PartNumber=1, Body=LARGE, **KEY)

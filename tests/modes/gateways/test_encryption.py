@@ -23,7 +23,8 @@ from tests.support.emulators.upstreams import BUCKET, PREFIX, Upstream, server_o
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
 MIB = 1 << 20
-SMALL, LARGE = b"a small body", os.urandom(5 * MIB + 1)
+SMALL = b"a small body"
+LARGE = os.urandom(5 * MIB + 1)
 CONTEXT = base64.b64encode(b'{"team":"a"}').decode()
 FORWARDED = {"X-Forwarded-Proto": "https"}
 AES256 = {"ServerSideEncryption": "AES256"}

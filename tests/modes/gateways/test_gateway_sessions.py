@@ -21,7 +21,8 @@ def test_gateway_applies_the_limits_of_keys_and_sessions(tmp_path: Path) -> None
         keys = create_keys(server.url)
         assert reads_of_all(server.url, keys) == WORKING
         session = request_session(server.url, keys["chosen"], allow("s3:*", f"{BUCKET}/open*"))
-        s3, at = connect(server.url, "s3", session), {"Bucket": BUCKET, "Key": "open-parts"}
+        s3 = connect(server.url, "s3", session)
+        at = {"Bucket": BUCKET, "Key": "open-parts"}
         upload = at | {"UploadId": s3.create_multipart_upload(**at)["UploadId"]}
         part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})

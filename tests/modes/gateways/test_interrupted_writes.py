@@ -88,7 +88,8 @@ def test_keys_of_a_killed_node_are_read_with_the_acl_of_their_bytes(tmp_path: Pa
         cluster(tmp_path, "aws(bleepstore)", codes=[code]) as ((killed, second, third), proxy),
         ThreadPoolExecutor(8) as threads,
     ):
-        writer, owner = single_attempts(killed), single_attempts(second)
+        writer = single_attempts(killed)
+        owner = single_attempts(second)
         anonymous = single_attempts(third, signature_version=UNSIGNED)
         keys = ["read", "anonymous", "source", "queried", "late"]
         for key in (*keys, "deleted"):
@@ -130,7 +131,8 @@ def test_keys_of_a_killed_node_are_read_with_the_acl_of_their_bytes(tmp_path: Pa
 def test_read_completes_the_write_of_a_worker_that_waits_for_the_cloud(
     tmp_path: Path, cloud: str, method: str
 ) -> None:
-    arrived, released = threading.Event(), threading.Event()
+    arrived = threading.Event()
+    released = threading.Event()
 
     def delay_response(request: Request) -> None:
         response = request.forward()

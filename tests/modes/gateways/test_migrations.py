@@ -153,7 +153,8 @@ def test_minio_is_imported_with_its_settings_but_its_directory_needs_the_plugin(
         "Resource": "arn:aws:s3:::photos/*",
     }
     with aws.minio(tmp_path / "minio") as source:
-        there, bucket = source.client(), {"Bucket": "photos"}
+        there = source.client()
+        bucket = {"Bucket": "photos"}
         there.create_bucket(**bucket)
         there.put_object(**bucket, Key="cat.jpg", Body=b"cat")
         code, _, error = run(server.directory, "import", str(tmp_path / "minio/data"), *config)

@@ -61,7 +61,8 @@ class Client:
     """The AWS CLI and boto3, each at the gateway."""
 
     def __init__(self, cli: str, url: str) -> None:
-        self._cli, self._url = cli, url
+        self._cli = cli
+        self._url = url
         self._environ = {
             **environment(),
             "AWS_ACCESS_KEY_ID": FIRST.access_key,
@@ -116,7 +117,8 @@ def client(name: str, tmp_path: Path) -> Iterator[Client]:
 
 
 def test_odd_keys_are_synced_or_refused_and_then_deleted(client: Client, name: str, tmp_path: Path) -> None:
-    files, back = tmp_path / "files", tmp_path / "back"
+    files = tmp_path / "files"
+    back = tmp_path / "back"
     for key in FILES:
         (files / key).parent.mkdir(parents=True, exist_ok=True)
         (files / key).write_text(key)

@@ -18,7 +18,9 @@ from tests.support.server import ServerProcess
 from tests.support.shell import environment
 from tests.support.waiting import wait_for
 
-S3, GOOGLE, AZURE = "aws(bleepstore)", "gcp(fake-gcs)", "azure(azurite)"
+S3 = "aws(bleepstore)"
+GOOGLE = "gcp(fake-gcs)"
+AZURE = "azure(azurite)"
 MARKER = ".bleepstore/store"
 SCHEMES = {"aws": "s3", "gcp": "gs", "azure": "az"}
 INTERVALS = """

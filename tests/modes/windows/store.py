@@ -11,12 +11,14 @@ from tests.support.waiting import PATIENCE
 
 COMMAND = (sys.executable, "-m", "bleepstore")
 FREE_PORTS = ("--port", "0", "--console-address", "127.0.0.1:0")
-CTRL_C, CTRL_BREAK = 0, 1
+CTRL_C = 0
+CTRL_BREAK = 1
 
 
 def press(key, pid):
     """Run the handlers of a key in a new thread of a process, as a console does. Tests have no console."""
-    kernel, all_rights = ctypes.WinDLL("kernel32"), 0x1FFFFF
+    kernel = ctypes.WinDLL("kernel32")
+    all_rights = 0x1FFFFF
     handlers = ctypes.WinDLL("kernelbase").CtrlRoutine  # all processes have it at one address
     process = ctypes.c_void_p(kernel.OpenProcess(all_rights, False, pid))
     thread = kernel.CreateRemoteThread(process, None, None, handlers, ctypes.c_void_p(key), 0, None)

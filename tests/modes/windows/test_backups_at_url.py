@@ -16,7 +16,8 @@ ARCHIVE = Path(__file__).parents[2] / "release" / "releases" / "stores" / f"{REL
 
 
 def test_scheduled_backup_is_continued_by_hand_and_restores(store, tmp_path):
-    url, configuration = (tmp_path / "my tąrget").as_uri(), tmp_path / "server.yaml"
+    url = (tmp_path / "my tąrget").as_uri()
+    configuration = tmp_path / "server.yaml"
     write_file(tmp_path / "backup.key", new_key().encode())
     configuration.write_text(json.dumps({"backup": {"to": url, "key_file": "backup.key"}}))
     fill(store.start())

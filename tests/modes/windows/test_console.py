@@ -35,7 +35,8 @@ def get(console, path, **query):
 
 
 def upload(console, key):
-    query, headers = {"key": key, "modified": -1000}, {"Accept": "application/json"}
+    query = {"key": key, "modified": -1000}
+    headers = {"Accept": "application/json"}
     assert (
         console.put("/buckets/notes/file", params=query, content=CONTENT, headers=headers).status_code == 204
     )

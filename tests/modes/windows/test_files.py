@@ -16,7 +16,9 @@ from tests.support.waiting import wait_for
 
 def share(path):
     """Give all rights to everyone, also for the files in a folder. Wine has no `icacls`."""
-    security, descriptor, dacl = ctypes.WinDLL("advapi32"), ctypes.c_void_p(), 4
+    security = ctypes.WinDLL("advapi32")
+    descriptor = ctypes.c_void_p()
+    dacl = 4
     text = "D:(A;OICI;FA;;;WD)"
     security.ConvertStringSecurityDescriptorToSecurityDescriptorW(text, 1, ctypes.byref(descriptor), None)
     assert security.SetFileSecurityW(str(path), dacl, descriptor)

@@ -10,7 +10,9 @@ from botocore.exceptions import ClientError
 from tests.modes.windows.store import run
 from tests.support.waiting import wait_for
 
-KILLS, WRITERS, KEYS = 20, 4, 5
+KILLS = 20
+WRITERS = 4
+KEYS = 5
 SIZES = (None, 0, 300, 70_000, 1_500_000)
 """``None`` deletes the key. The two largest are files."""
 FAILING_FLUSH = """
@@ -39,7 +41,8 @@ class Writer:
             with self.lock:
                 if ended.is_set():
                     return
-                key, size = self.chance.choice([*self.possible]), self.chance.choice(SIZES)
+                key = self.chance.choice([*self.possible])
+                size = self.chance.choice(SIZES)
                 body = None if size is None else self.chance.randbytes(size)
                 self.possible[key].append(body)
             try:
@@ -68,7 +71,9 @@ class Writer:
 
 def kill_during_writes(store, writers, writes):
     """It does not wait for the threads: Wine can keep the sockets of a killed process open."""
-    goal, ended, failures = sum(one.acknowledged for one in writers) + writes, threading.Event(), []
+    goal = sum(one.acknowledged for one in writers) + writes
+    ended = threading.Event()
+    failures = []
     for writer in writers:
         threading.Thread(target=writer.write, args=(store.s3, ended, failures), daemon=True).start()
     try:
@@ -81,7 +86,8 @@ def kill_during_writes(store, writers, writes):
 
 @pytest.mark.timeout(900)  # under Wine on a busy machine, each start takes over 10 s
 def test_killed_server_keeps_what_it_has_acknowledged(store):
-    chance, writers = random.Random(0), [Writer(number) for number in range(WRITERS)]
+    chance = random.Random(0)
+    writers = [Writer(number) for number in range(WRITERS)]
     store.start().s3.create_bucket(Bucket="kills")
     for _ in range(KILLS):
         kill_during_writes(store, writers, chance.randint(5, 40))

@@ -52,7 +52,9 @@ def served(tmp_path_factory):
 
 
 def test_backup_of_running_store_is_private_and_restores(store, tmp_path):
-    key, backup, configuration = tmp_path / "root.key", tmp_path / "my bąckup", tmp_path / "server.yaml"
+    key = tmp_path / "root.key"
+    backup = tmp_path / "my bąckup"
+    configuration = tmp_path / "server.yaml"
     run("key", "create", key)
     configuration.write_text("encryption: {root_key_file: root.key}")
     fill(store.start("--config", configuration))

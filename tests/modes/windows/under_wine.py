@@ -18,9 +18,12 @@ from tests.release.install.installing import UV, environment
 from tests.support.repository import ROOT
 
 TOOLS = (ROOT / ".tools").resolve()
-CLONE, VENV = TOOLS / "windows/clone", TOOLS / "windows/venv"
-WINE, WINESERVER = TOOLS / "wine/bin/wine", TOOLS / "wine/bin/wineserver"
-PYTHON, SITE = VENV / "Scripts/python.exe", VENV / "Lib/site-packages"
+CLONE = TOOLS / "windows/clone"
+VENV = TOOLS / "windows/venv"
+WINE = TOOLS / "wine/bin/wine"
+WINESERVER = TOOLS / "wine/bin/wineserver"
+PYTHON = VENV / "Scripts/python.exe"
+SITE = VENV / "Lib/site-packages"
 SUITE = "tests/modes/windows"
 LONG = [f"{SUITE}/test_{name}.py" for name in ("mock_and_fixtures", "kills", "s3")]
 SLOW = ("projects::test_mock_starts_under", "server::test_dead_server", "server::test_each_process_of_xdist")
@@ -88,7 +91,8 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     shutil.rmtree(CLONE.parent, ignore_errors=True)
     check_out(CLONE)
-    waiting, statuses = [*GROUPS], []
+    waiting = [*GROUPS]
+    statuses = []
     try:
         control("", "--persistent")
         install()

@@ -45,7 +45,8 @@ def restricted_import(name, globals=None, locals=None, fromlist=(), level=0):
 
 def main(packages: list[str]) -> None:
     builtins.__import__ = restricted_import
-    failures, count = {}, 0
+    failures = {}
+    count = 0
     for package in packages:
         folder = Path(find_spec(package).origin).parent
         for path in sorted(folder.rglob("*.py")):

@@ -62,7 +62,8 @@ def endpoint(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, webhook: str
 ) -> Iterator[Endpoint]:
     """The server, over plain HTTP and over TLS with a certificate made for it."""
-    folder, ca = tmp_path_factory.mktemp(f"server-{request.param}"), None
+    folder = tmp_path_factory.mktemp(f"server-{request.param}")
+    ca = None
     settings: dict[str, dict[str, object]] = {
         "server": {"domains": [NAME, "localhost"]},
         "notifications": {"targets": {"notes": {"type": "webhook", "url": webhook}}},

@@ -70,7 +70,8 @@ def registry(
         "storage": {"s3": storage, "delete": {"enabled": True}},
         "http": {"addr": "127.0.0.1:0"},
     }
-    configuration, log = tmp_path / "config.yml", tmp_path / "registry.log"
+    configuration = tmp_path / "config.yml"
+    log = tmp_path / "registry.log"
     configuration.write_text(json.dumps(settings))
     # It does not start with AWS_CA_BUNDLE, and reads SSL_CERT_FILE.
     unwanted = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_CA_BUNDLE")

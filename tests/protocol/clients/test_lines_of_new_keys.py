@@ -71,7 +71,8 @@ def page_of_new_user(server: ServerProcess, rights: str) -> dict[str, list[str]]
 
 @pytest.mark.parametrize("rights", RIGHTS)
 def test_lines_of_the_console_work_for_the_rights(server: ServerProcess, shell: Tool, rights: str) -> None:
-    page, listed = page_of_new_user(server, rights), RIGHTS[rights]
+    page = page_of_new_user(server, rights)
+    listed = RIGHTS[rights]
     output = shell("\n".join(page["AWS CLI"]).replace("BUCKET", "lake"))
     assert (listed or ":user/") in output
     assert ("upload:" in output) is ("write" in rights)

@@ -102,7 +102,8 @@ def test_mc_works_with_a_chosen_key(
 ) -> None:
     """In MinIO, the access key is the name of the user, and the secret key is a password."""
     s3.create_bucket(Bucket=bucket)
-    user, secret = f"app.{bucket}", "p@ss word+/=$1"
+    user = f"app.{bucket}"
+    secret = "p@ss word+/=$1"
     add = [sys.executable, "-m", "bleepstore", "user", "add", user, "--access-key", user]
     keys = {
         "BLEEPSTORE_AUTH_ACCESS_KEY": endpoint.access_key,

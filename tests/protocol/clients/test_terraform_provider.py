@@ -127,7 +127,8 @@ resource "aws_s3_bucket_replication_configuration" "sides" {
   }
 }
 """
-NO_CHANGES, CHANGES = 0, 2
+NO_CHANGES = 0
+CHANGES = 2
 """How ``plan -detailed-exitcode`` ends."""
 
 

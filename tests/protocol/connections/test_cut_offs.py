@@ -28,7 +28,8 @@ from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.sigv4_by_hand import Signer
 
 pytestmark = [pytest.mark.system, pytest.mark.full]  # openssl makes the certificates
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 BUCKET = "kept"
 WARM_UP = 200
 CUT_OFFS = 2000
@@ -153,7 +154,8 @@ class Clients:
         key = self.dice.choice([*SIZES, f"new/{self.dice.random()}"])
         at = self.dice.randrange(2 * MIB)
         body = self._noise[at : at + size]
-        target, headers = f"/{BUCKET}/{key}", {"Host": self.host, "Content-Length": str(size)}
+        target = f"/{BUCKET}/{key}"
+        headers = {"Host": self.host, "Content-Length": str(size)}
         way = self.dice.choice(["put", "part", "chunks", "form"])
         if way == "put":
             return request_bytes("PUT", SIGNER.presign("PUT", self.host, target), headers, body)
@@ -267,7 +269,8 @@ def test_thousands_of_cut_off_transfers_leave_nothing_behind(
 
     asyncio.run(rounds(WARM_UP))
     wait_for(nothing_is_left, "the warm-up left something")
-    opened, growths = watch.open(), []
+    opened = watch.open()
+    growths = []
     for _ in range(ROUNDS):
         memory = watch.memory()
         asyncio.run(rounds(CUT_OFFS if clients.tls is None else CUT_OFFS_OF_TLS))

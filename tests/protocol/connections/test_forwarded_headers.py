@@ -23,7 +23,8 @@ CONDITIONS = {
 def server(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ServerProcess]:
-    folder, environ = tmp_path_factory.mktemp("forwarded"), {"FORWARDED_ALLOW_IPS": "*"}
+    folder = tmp_path_factory.mktemp("forwarded")
+    environ = {"FORWARDED_ALLOW_IPS": "*"}
     if request.param == "stock uvicorn":
         server = stock_uvicorn_server(folder, environ=environ)
     else:

@@ -57,7 +57,8 @@ def s3(server: ServerProcess, authority: Authority) -> Any:
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"])
 @pytest.mark.parametrize("size", [0, 1, 100_000, 3 * MIB + 1])
 def test_a_body_with_its_checksum_behind_it_is_stored(s3: Any, algorithm: str, size: int) -> None:
-    body, seen = os.urandom(size), []
+    body = os.urandom(size)
+    seen = []
 
     def look(request: Any, **_: Any) -> None:
         seen.append(request.headers["x-amz-content-sha256"])

@@ -32,7 +32,8 @@ def before_call(context: Any, case: Any, kwargs: dict[str, Any]) -> None:
 @schemathesis.check
 def what_the_admin_api_answers(context: Any, response: Any, case: Any) -> None:
     """No fault, one shape of errors, and nothing without a signature."""
-    status, request = response.status_code, response.request
+    status = response.status_code
+    request = response.request
     assert status < 500, f"{status} for {case.method} {request.url}"
     if case.path.startswith(OPEN):
         return

@@ -60,7 +60,10 @@ def exchange(
     x.raw_path, _, x.raw_query = target.partition("?")
     x.headers = decode_headers([(n.encode("latin-1"), v.encode("latin-1")) for n, v in fields])
     x.query = parse_query(x.raw_query)
-    x.host, x.scheme, x.client, x.now = x.headers.get("host", ""), "http", "127.0.0.1", NOW
+    x.host = x.headers.get("host", "")
+    x.scheme = "http"
+    x.client = "127.0.0.1"
+    x.now = NOW
     x.services = SimpleNamespace(  # type: ignore[assignment]
         shared={},
         accounts=ACCOUNTS,

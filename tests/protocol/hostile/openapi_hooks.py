@@ -45,7 +45,9 @@ schemathesis.auth.set_from_requests(SignatureV4())
 def before_call(context: Any, case: Any, kwargs: dict[str, Any]) -> None:
     """Most requests are about what is there, by whom it belongs to: the others are answered too early."""
     turn = next(_turns)
-    path, query, headers = case.path_parameters or {}, case.query or {}, case.headers or {}
+    path = case.path_parameters or {}
+    query = case.query or {}
+    headers = case.headers or {}
     if "Bucket" in path and turn % 8:
         case.path_parameters = {**path, "Bucket": BUCKETS[turn % 2]}
         if "Key" in path and turn % 3:

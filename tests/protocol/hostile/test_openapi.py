@@ -78,7 +78,8 @@ def run(server: ServerProcess, folder: Path, schema: str, hooks: str, checks: st
 def test_no_request_that_the_document_leads_to_surprises_the_server(
     server: ServerProcess, tmp_path: Path
 ) -> None:
-    upload, schema = prepare(Wire(server)), f"{server.url}/_bleepstore/openapi/s3.yaml"
+    upload = prepare(Wire(server))
+    schema = f"{server.url}/_bleepstore/openapi/s3.yaml"
     checks = f"what_s3_answers,{CONFORMANCE}"
     assert run(server, tmp_path, schema, "openapi_hooks", checks, BLEEPSTORE_UPLOAD=upload) > 1000
 

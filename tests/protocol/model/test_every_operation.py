@@ -61,7 +61,8 @@ def send_all(caller, operations_of):
 
 def check_directory_buckets(scene):
     """These requests differ from others only in a header, a document or the service of their signature."""
-    send, at = scene.caller.send, {"Bucket": scene.bucket, "Key": "object"}
+    send = scene.caller.send
+    at = {"Bucket": scene.bucket, "Key": "object"}
     before = send("ListBuckets", {}), send("GetObject", at)
     creation = {"Bucket": "plain", "CreateBucketConfiguration": DIRECTORY_BUCKET}
     assert send("CreateBucket", creation).outcome == "501 NotImplemented"

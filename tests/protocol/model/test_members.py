@@ -103,7 +103,8 @@ def test_ignored_members_do_not_change_the_reply(scene):
 
 
 def test_complete_with_wrong_checksum_in_the_algorithm_of_the_upload_fails(scene):
-    s3, at = scene.caller.s3, {"Bucket": scene.bucket, "Key": "checked"}
+    s3 = scene.caller.s3
+    at = {"Bucket": scene.bucket, "Key": "checked"}
     for name in expand(CHECKSUMS):
         algorithm = name.rpartition("-")[2].upper()
         upload = at | {"UploadId": s3.create_multipart_upload(**at, ChecksumAlgorithm=algorithm)["UploadId"]}
@@ -125,7 +126,8 @@ def test_complete_with_wrong_checksum_in_another_algorithm_fails_and_changes_not
 
 @pytest.mark.full
 def test_other_account_must_agree_to_pay_in_each_operation(server):
-    scene, payer = configured_scene(server), Caller(server.url, SECOND.access_key, SECOND.secret_key)
+    scene = configured_scene(server)
+    payer = Caller(server.url, SECOND.access_key, SECOND.secret_key)
     resources = [f"arn:aws:s3:::{scene.bucket}", f"arn:aws:s3:::{scene.bucket}/*"]
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": resources}
     server.s3.put_bucket_policy(Bucket=scene.bucket, Policy=json.dumps({"Statement": [statement]}))

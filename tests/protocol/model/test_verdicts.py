@@ -26,7 +26,8 @@ def description():
 
 def members(description):
     """The name in the SDK for place, name and operation of each header and parameter."""
-    model, names = ServiceModel(description), {}
+    model = ServiceModel(description)
+    names = {}
     for operation in model.operation_names:
         shape = model.operation_model(operation).input_shape
         for name, member in shape.members.items() if shape else ():
@@ -37,7 +38,8 @@ def members(description):
 
 def differences(description):
     """One line for each operation and member that only the model has, or only the table."""
-    operations, modelled = description["operations"], members(description).keys()
+    operations = description["operations"]
+    modelled = members(description).keys()
     judged = {(place, name, operation) for place, name, operation, _ in VERDICTS}
     return [
         *(

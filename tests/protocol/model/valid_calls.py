@@ -48,7 +48,8 @@ class Caller:
         keys = {"aws_access_key_id": access_key, "aws_secret_access_key": secret_key}
         self.s3 = boto3_session().client("s3", "us-east-1", endpoint_url=url, config=_CONFIG, **keys)
         self.model = self.s3.meta.service_model
-        self._url, self._https = url, https
+        self._url = url
+        self._https = https
         self._added: tuple[str, str, str] | None = None
         self.s3.meta.events.register("before-sign.s3", self._add_member)
         self.s3.meta.events.register("before-send.s3", self._check_address)
@@ -70,7 +71,8 @@ class Caller:
         if "Payload" in content:
             content["Payload"] = list(content["Payload"])
         reply = content.pop("ResponseMetadata")
-        status, code = str(reply["HTTPStatusCode"]), content.get("Error", {}).get("Code")
+        status = str(reply["HTTPStatusCode"])
+        code = content.get("Error", {}).get("Code")
         headers = {name: text for name, text in reply["HTTPHeaders"].items() if name not in _CHANGING_HEADERS}
         outcome = status if code in (None, status) else f"{status} {code}"
         return Answer(outcome, content, headers, reply["RequestId"])
@@ -97,7 +99,8 @@ class Scene:
     """New buckets with objects and uploads. In the order of ``operations``, each call can succeed once."""
 
     def __init__(self, caller: Caller) -> None:
-        self.caller, s3 = caller, caller.s3
+        self.caller = caller
+        s3 = caller.s3
         self.bucket = bucket = f"model-{secrets.token_hex(4)}"
         for name in (bucket, f"{bucket}-target"):
             locked = caller.send("CreateBucket", {"Bucket": name, "ObjectLockEnabledForBucket": True})
@@ -114,7 +117,8 @@ class Scene:
 
     def upload(self, key: str, algorithm: str | None = None) -> dict[str, Any]:
         """Begin an upload with one part. Returns the arguments that complete it."""
-        s3, at = self.caller.s3, {"Bucket": self.bucket, "Key": key}
+        s3 = self.caller.s3
+        at = {"Bucket": self.bucket, "Key": key}
         checksum = {"ChecksumAlgorithm": algorithm} if algorithm else {}
         return self.with_part(at | {"UploadId": s3.create_multipart_upload(**at, **checksum)["UploadId"]})
 
@@ -150,7 +154,8 @@ class Scene:
         return by_name.get(name, _BY_TYPE.get(shape.type_name, "name"))
 
     def _special_arguments(self) -> dict[str, dict[str, Any]]:
-        bucket, written = self.bucket, {"Key": "written"}
+        bucket = self.bucket
+        written = {"Key": "written"}
         target = f"arn:aws:s3:::{bucket}-target"
         pending = {"Key": "pending", "UploadId": self.upload("pending")["UploadId"]}
         rule = {"Status": "Disabled", "Prefix": "old/", "Expiration": {"Days": 1}}

@@ -112,7 +112,8 @@ FORWARDED = f"""
     x-amz-{{restore,storage-class,tagging-count,version-id}}
 """
 
-PAST, FUTURE = "Sat, 01 Jan 2000 00:00:00 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
+PAST = "Sat, 01 Jan 2000 00:00:00 GMT"
+FUTURE = "Fri, 01 Jan 2100 00:00:00 GMT"
 FAILED = "412 PreconditionFailed"
 INVALID = Fails("invalid!", "400 InvalidArgument")
 INVALID_REQUEST = Fails("invalid!", "400 InvalidRequest")

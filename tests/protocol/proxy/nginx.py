@@ -55,7 +55,9 @@ class Nginx:
     def start(cls, folder: Path, authority: Authority, upstream: int) -> Nginx:
         """Start before the server on this port, and return when it listens."""
         assert PROGRAM.exists(), f"{PROGRAM} is missing: make system-tools"
-        log, pid, configuration = folder / "error.log", folder / "nginx.pid", folder / "nginx.conf"
+        log = folder / "error.log"
+        pid = folder / "nginx.pid"
+        configuration = folder / "nginx.conf"
         # nginx takes no port 0, but sockets that listen already, as from the nginx that it follows.
         with ExitStack() as stack:
             sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]

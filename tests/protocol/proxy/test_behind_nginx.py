@@ -124,7 +124,8 @@ def test_a_form_is_told_where_its_object_is(s3, proxy, bucket):
 
 def test_bodies_in_chunks_with_their_checksum_behind_them_arrive(s3, bucket):
     """Wire trap 1: what SDKs send over TLS, with and without a length that they know."""
-    body, seen = body_of(3 * MIB + 1), []
+    body = body_of(3 * MIB + 1)
+    seen = []
 
     def look(request, **_):
         seen.append((request.headers["x-amz-content-sha256"], request.headers.get("Transfer-Encoding")))

@@ -38,7 +38,8 @@ row("AccessDenied", _unsigned_header, ".*not signed", HeadersNotSigned="x-amz-ac
 
 def _expired(s: Scene) -> RawReply:
     url = s.wire.signer.presign("GET", s.wire.host, s.bucket, expires=1)
-    day, rest = datetime.now(UTC) - timedelta(days=1), "%Y%m%dT%H%M%SZ"
+    day = datetime.now(UTC) - timedelta(days=1)
+    rest = "%Y%m%dT%H%M%SZ"
     url = re.sub(r"X-Amz-Date=\w+", f"X-Amz-Date={day.strftime(rest)}", url)
     url = re.sub(r"%2F\d{8}%2F", f"%2F{day.strftime('%Y%m%d')}%2F", url)
     return s.wire.raw(request_bytes("GET", url, {"Host": s.wire.host}))
@@ -86,9 +87,11 @@ def _client(url, service, pair):
 
 def _expired_session(s: Scene) -> RawReply:
     """A session ends with its parent key, so it can be much shorter than 15 minutes."""
-    url, user = s.wire.server.url, s.bucket[1:]
+    url = s.wire.server.url
+    user = s.bucket[1:]
     _client(url, "iam", FIRST).create_user(UserName=user)
-    session, seconds = None, 1
+    session = None
+    seconds = 1
     while session is None:  # on a busy machine the key can expire before the session begins
         assert seconds < PATIENCE
         expiration = (datetime.now(UTC) + timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -213,7 +213,8 @@ def test_delete_objects_is_denied_for_each_key_without_permission(wire, stranger
 
 
 def test_the_expected_owner_of_a_bucket_must_be_its_owner(wire, stranger, bucket):
-    me, other = canonical_id(wire, bucket), canonical_id(stranger, bucket)
+    me = canonical_id(wire, bucket)
+    other = canonical_id(stranger, bucket)
     assert wire.ask("PUT", f"{bucket}/k", b"x", x_amz_expected_bucket_owner=me).status == 200
     for method, target in (
         ("GET", bucket),
@@ -235,7 +236,8 @@ def test_the_expected_owner_of_a_bucket_must_be_its_owner(wire, stranger, bucket
 
 
 def test_the_expected_owner_of_a_source_must_be_its_owner(wire, stranger, bucket):
-    me, other = canonical_id(wire, bucket), canonical_id(stranger, bucket)
+    me = canonical_id(wire, bucket)
+    other = canonical_id(stranger, bucket)
     assert wire.ask("PUT", f"{bucket}/k", b"x").status == 200
     source = {"x_amz_copy_source": f"{bucket}/k"}
     for expected, status in ((other, 403), (me, 200)):

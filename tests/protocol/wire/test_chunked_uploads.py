@@ -27,7 +27,8 @@ class Upload:
     """A chunked PUT of key ``k``, framed by what the test makes of it."""
 
     def __init__(self, wire, bucket, scheme, length=LENGTH, trailer="", **headers):
-        self.wire, self.target = wire, f"{bucket}/k"
+        self.wire = wire
+        self.target = f"{bucket}/k"
         if trailer:
             headers["x_amz_trailer"] = trailer
         if length is not None:

@@ -22,7 +22,8 @@ from tests.support.wire.raw_http import request_bytes
 VALUE = "c00kie-0f-the-c0ns0le"
 COOKIE = f"other=1;  session={VALUE}"
 FORM = "application/x-www-form-urlencoded"
-RIGHT, WRONG = Credentials(FIRST.access_key, FIRST.secret_key), Credentials(FIRST.access_key, "wrong")
+RIGHT = Credentials(FIRST.access_key, FIRST.secret_key)
+WRONG = Credentials(FIRST.access_key, "wrong")
 SIGNERS = {
     "header": lambda keys, service: (S3SigV4Auth if service == "s3" else SigV4Auth)(
         keys, service, "us-east-1"

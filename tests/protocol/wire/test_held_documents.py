@@ -93,7 +93,8 @@ def test_document_that_arrives_after_its_right_was_revoked_is_refused(
 @pytest.mark.parametrize("target", ["", "/key"])
 def test_acl_that_arrives_after_its_right_was_revoked_is_refused(wire, stranger, bucket, target):
     assert wire.ask("PUT", f"{bucket}/key", b"x").status == 200
-    me, other = canonical_id(wire, bucket), canonical_id(stranger, bucket)
+    me = canonical_id(wire, bucket)
+    other = canonical_id(stranger, bucket)
     acl = (
         f"<AccessControlPolicy><Owner><ID>{me}</ID></Owner><AccessControlList><Grant>"
         '<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser">'

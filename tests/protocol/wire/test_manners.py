@@ -17,7 +17,8 @@ from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Unsigned, Wire
 from tests.support.wire.sigv4_by_hand import UNSIGNED
 
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 PART = 5 * MIB
 OF_ITS_OWN = {"date", "x-amz-request-id", "x-amz-id-2"}
 """What differs between any two replies."""
@@ -281,10 +282,12 @@ def test_expect_100_continue_is_answered_for_every_kind_of_body(wire, bucket, fr
     }
     if framing == "policy":
         assert wire.ask("DELETE", f"{bucket}?publicAccessBlock").status == 204
-        target, body = f"{bucket}?policy", json.dumps(document).encode()
+        target = f"{bucket}?policy"
+        body = json.dumps(document).encode()
         headers = wire.signed("PUT", target, body).headers
     elif framing == "chunks":
-        target, data = f"{bucket}/k", b"x" * 100
+        target = f"{bucket}/k"
+        data = b"x" * 100
         payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
         signed = wire.signed("PUT", target, None, payload, x_amz_decoded_content_length=str(len(data)))
         body, _ = signed.chunks([data])
@@ -292,7 +295,8 @@ def test_expect_100_continue_is_answered_for_every_kind_of_body(wire, bucket, fr
     else:
         made = wire.ask("POST", f"{bucket}/k?uploads", b"")
         upload = next(e.text for e in ET.fromstring(made.body) if e.tag.endswith("UploadId"))
-        target, body = f"{bucket}/k?partNumber=1&uploadId={upload}", b"x" * 100
+        target = f"{bucket}/k?partNumber=1&uploadId={upload}"
+        body = b"x" * 100
         headers = wire.signed("PUT", target, body).headers
     with wire.connect() as connection:
         for _ in range(2):

@@ -25,7 +25,8 @@ def send(wire, method, sent, signed, body=None):
 
 
 def test_signed_as_a_space_it_is_a_space(wire, bucket):
-    plus, space = f"{bucket}/my+file", f"{bucket}/my%20file"
+    plus = f"{bucket}/my+file"
+    space = f"{bucket}/my%20file"
     assert send(wire, "PUT", plus, space, b"space").status == 200
     assert wire.read(space) == b"space"
     assert wire.read(f"{bucket}/my%2Bfile") is None
@@ -36,7 +37,9 @@ def test_signed_as_a_space_it_is_a_space(wire, bucket):
 
 
 def test_signed_as_a_plus_it_stays_a_plus(wire, bucket, monkeypatch):
-    plus, space, encoded = f"{bucket}/my+file", f"{bucket}/my%20file", f"{bucket}/my%2Bfile"
+    plus = f"{bucket}/my+file"
+    space = f"{bucket}/my%20file"
+    encoded = f"{bucket}/my%2Bfile"
     assert wire.ask("PUT", space, b"space").status == 200
     assert send(wire, "GET", plus, encoded).error() == (404, "NoSuchKey")
     assert send(wire, "PUT", plus, encoded, b"plus").status == 200
@@ -49,7 +52,9 @@ def test_signed_as_a_plus_it_stays_a_plus(wire, bucket, monkeypatch):
 
 
 def test_unsigned_read_finds_the_plus_before_the_space(wire, nobody, bucket):
-    plus, space, encoded = f"{bucket}/my+file", f"{bucket}/my%20file", f"{bucket}/my%2Bfile"
+    plus = f"{bucket}/my+file"
+    space = f"{bucket}/my%20file"
+    encoded = f"{bucket}/my%2Bfile"
     assert nobody.ask("GET", plus).error() == DENIED
     assert wire.ask("PUT", space, b"space", x_amz_acl="public-read").status == 200
     assert nobody.ask("GET", plus).body == b"space"
@@ -60,7 +65,9 @@ def test_unsigned_read_finds_the_plus_before_the_space(wire, nobody, bucket):
 
 
 def test_unsigned_read_needs_the_right_to_the_key_that_it_finds(wire, nobody, bucket):
-    plus, space, encoded = f"{bucket}/my+file", f"{bucket}/my%20file", f"{bucket}/my%2Bfile"
+    plus = f"{bucket}/my+file"
+    space = f"{bucket}/my%20file"
+    encoded = f"{bucket}/my%2Bfile"
     assert wire.ask("PUT", space, b"space").status == 200
     assert nobody.ask("GET", plus).error() == DENIED
     assert wire.ask("PUT", f"{space}?acl", b"", x_amz_acl="public-read").status == 200
@@ -69,7 +76,9 @@ def test_unsigned_read_needs_the_right_to_the_key_that_it_finds(wire, nobody, bu
 
 
 def test_unsigned_write_and_delete_mean_the_plus(wire, nobody, bucket):
-    plus, space, encoded = f"{bucket}/my+file", f"{bucket}/my%20file", f"{bucket}/my%2Bfile"
+    plus = f"{bucket}/my+file"
+    space = f"{bucket}/my%20file"
+    encoded = f"{bucket}/my%2Bfile"
     assert wire.ask("PUT", f"{bucket}?acl", b"", x_amz_acl="public-read-write").status == 200
     assert wire.ask("PUT", space, b"space").status == 200
     assert nobody.ask("DELETE", plus).status == 204

@@ -84,7 +84,8 @@ def test_header_url_form_and_chunks_signed_for_any_region_are_taken(client, serv
 
     wire = Wire(server)
     wire.signer = replace(wire.signer, region=region)
-    target, data = f"/{name}/chunks", b"by chunks"
+    target = f"/{name}/chunks"
+    data = b"by chunks"
     signed = wire.signed("PUT", target, None, STREAMING, x_amz_decoded_content_length=str(len(data)))
     body, _ = signed.chunks([data])
     headers = {**signed.headers, "Content-Length": str(len(body))}
@@ -132,7 +133,8 @@ def test_location_constraint_that_is_no_name_is_refused(client, name):
 
 def test_bucket_that_is_created_again_elsewhere_is_refused(client, name):
     """On AWS, a second creation also succeeds only in us-east-1."""
-    s3, elsewhere = client("us-east-1"), {"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}
+    s3 = client("us-east-1")
+    elsewhere = {"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}
     s3.create_bucket(Bucket=name)
     s3.create_bucket(Bucket=name)
     with pytest.raises(ClientError, match="BucketAlreadyOwnedByYou"):

@@ -24,7 +24,8 @@ def presigned(wire, method, target):
 @pytest.mark.parametrize("query", ["future", "future=", "prefix=&Tagging&x-id=Future"])
 def test_unknown_subresource_gets_501_with_each_method(wire, bucket, stored, query):
     """Wire trap 24"""
-    empty, name = f"{bucket}-empty", "Tagging" if "Tagging" in query else "future"
+    empty = f"{bucket}-empty"
+    name = "Tagging" if "Tagging" in query else "future"
     assert wire.ask("PUT", empty, b"").status == 200
     for path in ("/", bucket, empty, stored, f"{bucket}/missing"):
         for method in METHODS:
@@ -55,7 +56,8 @@ def test_list_of_buckets_ignores_a_habitual_accept_header(wire):
 def test_link_ignores_an_unknown_name_only_in_a_read(wire, bucket, stored):
     grant = b'{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "%s"}}'
     assert wire.ask("PUT", f"{bucket}?policy", grant % f"arn:aws:s3:::{stored[1:]}".encode()).status == 204
-    anybody, target = Unsigned(wire.server), f"{stored}?1699999"
+    anybody = Unsigned(wire.server)
+    target = f"{stored}?1699999"
     for method, status in (("GET", 200), ("HEAD", 200), ("PUT", 501), ("DELETE", 501)):
         assert anybody.ask(method, presigned(wire, method, target), b"").status == status
         assert anybody.ask(method, target, b"").status == status

@@ -62,7 +62,8 @@ class Namespace:
 
     def set_pod(self, number: int, *, is_ready: bool) -> None:
         """Create a pod of the StatefulSet, and report its state as the kubelet would."""
-        name, spec = f"{NAME}-{number}", (self.get("StatefulSet", NAME) or {})["spec"]["template"]["spec"]
+        name = f"{NAME}-{number}"
+        spec = (self.get("StatefulSet", NAME) or {})["spec"]["template"]["spec"]
         if self.get("Pod", name) is None:
             data = {"name": "data", "persistentVolumeClaim": {"claimName": f"data-{name}"}}
             spec = {**spec, "volumes": [*spec["volumes"], data]}
@@ -103,7 +104,8 @@ class Namespace:
 def api_server(folder: Path) -> Iterator[tuple[httpx.Client, Path]]:
     """A client of a new API server, and the kubeconfig for Helm."""
     database, peers = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-    port, token = free_port(), secrets.token_hex(16)
+    port = free_port()
+    token = secrets.token_hex(16)
     url = f"https://127.0.0.1:{port}"
     certificate = folder / "apiserver.crt"
     with ExitStack() as stack:

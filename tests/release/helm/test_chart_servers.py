@@ -89,7 +89,8 @@ def assert_service_monitor_scrapes(objects, pod):
     assert service["metadata"]["labels"][monitor["jobLabel"]] == "bleepstore"
     (endpoint,) = monitor["endpoints"]
     (port,) = (entry["targetPort"] for entry in service["spec"]["ports"] if entry["name"] == endpoint["port"])
-    scheme, entry = endpoint["authorization"]["type"], endpoint["authorization"]["credentials"]
+    scheme = endpoint["authorization"]["type"]
+    entry = endpoint["authorization"]["credentials"]
     authorization = f"{scheme} {SECRETS[entry['name']][entry['key']]}"
     host = "10.1.2.3:9000"  # a client of this machine that uses a loopback name needs no token
     assert pod.get(port, endpoint["path"], host=host).is_client_error
@@ -136,7 +137,8 @@ def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replace
     wait_for(lambda: is_configured(pods[2]), "buckets and users")
     assert pods[2].s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
 
-    objects, hosts = render({**FULL, "buckets": ["added"]}), [2, 3, 4]
+    objects = render({**FULL, "buckets": ["added"]})
+    hosts = [2, 3, 4]
     for number in (2, 1, 0):
         assert pods[number].stop() == 0
         hosts[number] += 10
@@ -216,7 +218,8 @@ def test_backup_values_make_the_pods_back_up_the_store(start, offsite, hosts):
     wait_for(lambda: is_configured(pods[0]), "buckets and users")
     pods[0].s3(*APP).put_object(Bucket="lake", Key="large", Body=LARGE)
     assert pods[0].execute("bleepstore", "config", "check", "--strict").returncode == 0
-    saved, output = pods[-1].folder / "tmp/exported/lake/large", []
+    saved = pods[-1].folder / "tmp/exported/lake/large"
+    output = []
 
     def is_saved():
         words = ("export", backup["to"], "/tmp/exported", "--bucket", "lake")

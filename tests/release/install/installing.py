@@ -94,7 +94,8 @@ def make_environment(folder: Path, *requirements: str, by_pip: bool = False) -> 
     """The folder of programs of a new venv with these in it, and nothing else: no pip."""
     venv.create(folder)
     programs = folder / "bin"
-    python, what = str(programs / "python"), ("-c", str(ROOT / "constraints.txt"), *requirements)
+    python = str(programs / "python")
+    what = ("-c", str(ROOT / "constraints.txt"), *requirements)
     pip = ("--python", python, "install", "--no-compile", *what)
     if by_pip:
         run(*PIP, *pip)

@@ -56,7 +56,8 @@ def test_bleepstore_and_one_clouds_plugin_serve_in_front_of_it(cloud: str, tmp_p
 
     with UPSTREAMS[BEHIND[cloud]](tmp_path / "upstream") as upstream:
         (work / "bleepstore.yaml").write_text(json.dumps({"storage": dict(upstream.storage)}))
-        body, rest = os.urandom(700_000), os.urandom(100)
+        body = os.urandom(700_000)
+        rest = os.urandom(100)
         with serving(programs, work, "--bucket", "bucket", environ=upstream.environ) as endpoint:
             s3 = client_of(endpoint)
             s3.put_object(Bucket="bucket", Key="a key", Body=body, Metadata={"who": "we"})

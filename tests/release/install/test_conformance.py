@@ -112,7 +112,8 @@ def test_credentials_and_region_are_found_where_boto3_finds_them(
 def test_kit_removes_its_own_buckets_and_no_others(server: ServerProcess) -> None:
     target = Target(server.url, Account(FIRST.access_key, FIRST.secret_key))
     plain = connect(server.url, target, target.first)
-    before, made = target.new_name("before"), target.new_name("made")
+    before = target.new_name("before")
+    made = target.new_name("made")
     plain.create_bucket(Bucket=before)
     plain.put_object(Bucket=before, Key="k", Body=b"kept")
     ledger = Ledger(before={before})

@@ -69,7 +69,8 @@ def test_install_from_wheels(installer, our_wheels, tmp_path):
 
 def test_later_commands_of_pip_do_not_need_the_folder(installers, checkout, tmp_path):
     run(sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "environment"))
-    programs, project = tmp_path / "environment/bin", tmp_path / "project"
+    programs = tmp_path / "environment/bin"
+    project = tmp_path / "project"
     project.mkdir()
     (project / "pyproject.toml").write_text(
         '[project]\nname = "an-application"\nversion = "1"\ndependencies = ["bleepstore", "six"]\n'
@@ -94,7 +95,9 @@ def test_uvx_runs_the_server_without_an_installation(installers, checkout, tmp_p
 
 
 def test_wheels_that_pip_collects_install_without_an_index(installers, checkout, tmp_path):
-    pip, wheels, folder = str(installers / "pip"), str(tmp_path / "wheels"), tmp_path / "environment"
+    pip = str(installers / "pip")
+    wheels = str(tmp_path / "wheels")
+    folder = tmp_path / "environment"
     run(pip, "wheel", "--wheel-dir", wheels, commit_all(checkout))
     run(sys.executable, "-m", "venv", "--without-pip", str(folder))
     options = ("--no-compile", "--no-index", "--find-links", wheels)

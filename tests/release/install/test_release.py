@@ -63,7 +63,8 @@ def test_indexes_accept_the_metadata(distributions):
 
 @pytest.mark.parametrize("name", FOLDERS)
 def test_metadata_has_license_readme_and_requirements(name, our_wheels):
-    metadata, folder = metadata_of(our_wheels[name]), FOLDERS[name]
+    metadata = metadata_of(our_wheels[name])
+    folder = FOLDERS[name]
     assert (metadata["Name"], metadata["Version"]) == (name, __version__)
     assert (metadata["License-Expression"], metadata["License-File"]) == ("Apache-2.0", "LICENSE")
     with zipfile.ZipFile(our_wheels[name]) as file:

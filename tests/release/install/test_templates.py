@@ -82,7 +82,8 @@ def damage(name: str, place: Path) -> None:
 
 @pytest.mark.parametrize("name", BACKENDS)
 def test_backend_uses_the_data_directory_and_serves_no_damaged_byte(folder, tmp_path, name):
-    environ, settings = {"PYTHONPATH": str(folder / "site")}, {"storage": {"backend": name}}
+    environ = {"PYTHONPATH": str(folder / "site")}
+    settings = {"storage": {"backend": name}}
     server = ServerProcess(tmp_path / "server", settings=settings, environ=environ, forked=False).start()
     try:
         server.s3.create_bucket(Bucket="bucket")

@@ -77,7 +77,8 @@ def pages() -> list[Path]:
 
 def blocks(page: Path) -> Iterator[Block]:
     """The blocks of a page."""
-    text, reason = page.read_text(encoding="utf-8"), ""
+    text = page.read_text(encoding="utf-8")
+    reason = ""
     for part in _PART.finditer(text):
         line = text.count("\n", 0, part.start()) + 1
         if part["note"] == "not run":

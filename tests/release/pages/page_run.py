@@ -88,7 +88,8 @@ def run_page(
     ``quick_command``: a ``bleepstore`` that starts faster, for all commands except servers.
     """
     port = str(free_port())
-    here, server = folder / "here", folder / "server"
+    here = folder / "here"
+    server = folder / "server"
     here.mkdir()
     server.mkdir()
     replacements = {

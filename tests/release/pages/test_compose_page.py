@@ -55,7 +55,8 @@ def s3(endpoint: str) -> Any:
 
 
 def test_only_the_init_job_is_gone_from_the_services():
-    before, after = compose("An example")["services"], compose("Remove the setup job")["services"]
+    before = compose("An example")["services"]
+    after = compose("Remove the setup job")["services"]
     assert before.keys() - after.keys() == {"buckets"}
     assert {**before["shop"], "depends_on": after["shop"]["depends_on"]} == after["shop"]
 

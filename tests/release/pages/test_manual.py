@@ -76,7 +76,8 @@ def texts_of_the_product() -> str:
 def test_warnings_on_the_troubleshooting_page_are_those_of_the_product():
     page = (ROOT / "docs/reference/troubleshooting.md").read_text()
     section = page.partition("\n## Warnings in the log\n")[2].partition("\n## ")[0]
-    messages, texts = re.findall(r"^\| `([^`]+)`", section, re.MULTILINE), texts_of_the_product()
+    messages = re.findall(r"^\| `([^`]+)`", section, re.MULTILINE)
+    texts = texts_of_the_product()
     assert messages
     assert [message for message in messages if message not in texts] == []
 

@@ -31,7 +31,8 @@ class Writer:
     """A client that writes and deletes keys of its own, on the server ``s3``."""
 
     def __init__(self, name, s3):
-        self.name, self.s3 = name, s3
+        self.name = name
+        self.s3 = s3
         self.histories = {}
         self.stopped = threading.Event()
         self._writes = 0
@@ -70,7 +71,8 @@ def test_move_with_writers_on_both_servers_keeps_each_version_once(tmp_path):
     with ExitStack() as stack:
         minio = stack.enter_context(aws.minio(tmp_path / "minio"))
         aws_cli = stack.enter_context(warm_program(Path(sys.executable).with_name("aws"), "awscli.handlers"))
-        threads, old = stack.enter_context(ThreadPoolExecutor(3)), minio.client()
+        threads = stack.enter_context(ThreadPoolExecutor(3))
+        old = minio.client()
         old.create_bucket(Bucket=BUCKET)
         versioned_bucket(old, "backup")
         expected = {key: [put(old, key, b"before")] for key in ("kept", "shared", "deleted")}
@@ -79,7 +81,8 @@ def test_move_with_writers_on_both_servers_keeps_each_version_once(tmp_path):
             "MINIO_ROOT_USER": FIRST.access_key,
             "MINIO_ROOT_PASSWORD": FIRST.secret_key,
         }
-        page, command = DOCS / "from-minio/move-the-data.md", Path(sys.executable).with_name("bleepstore")
+        page = DOCS / "from-minio/move-the-data.md"
+        command = Path(sys.executable).with_name("bleepstore")
         script = threads.submit(run_page, page, tmp_path, command, aws_cli.parent, replaced)
         stack.callback(lambda: (tmp_path / "here" / "ended").touch())
 

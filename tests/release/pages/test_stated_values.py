@@ -96,6 +96,7 @@ def test_readme_has_the_figures_of_the_benchmarks():
             if (case, server) not in figures:
                 assert cell == "not measured", (case, server)
                 continue
-            value, unit = figures[case, server]["value"], figures[case, server]["unit"]
+            value = figures[case, server]["value"]
+            unit = figures[case, server]["unit"]
             number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
             assert cell.replace(" ", "") == number + unit, (case, server)

@@ -209,7 +209,8 @@ def test_failed_tests_print_the_output_on_the_page(tmp_path):
 def test_curl_sets_a_fault_and_lists_its_request(tmp_path, start):
     """The server gets the variables of the compose file, but runs without a container."""
     page = files("testing/other-languages.md")
-    script, environ = page["serve.sh"], {}
+    script = page["serve.sh"]
+    environ = {}
     if start == "compose.yaml":
         script = script.replace(" --for-tests", "")
         environ = yaml.safe_load(files("testing/ci.md")[start])["services"]["s3"]["environment"]

@@ -36,7 +36,10 @@ class Machine:
     """Runs the unit of the page in place of systemd."""
 
     def __init__(self, folder):
-        self.folder, self.ports, self.disks, self.nodes = folder, free_hundreds(), {}, {}
+        self.folder = folder
+        self.ports = free_hundreds()
+        self.disks = {}
+        self.nodes = {}
         self.configuration = folder / "bleepstore.yaml"
         self.configuration.write_text(self._local(FILES["yaml"]))
         (folder / "users.key").touch(0o600)
@@ -96,12 +99,14 @@ def machine(tmp_path):
 
 
 def test_clients_continue_while_a_disk_is_dead_and_after_it_is_replaced(machine):
-    stored, chance = {}, random.Random(1)
+    stored = {}
+    chance = random.Random(1)
 
     def write_and_read_all(number):
         s3 = machine.s3(number)
         for size in (100, 200_000) * 8:
-            key, body = str(len(stored)), chance.randbytes(size)
+            key = str(len(stored))
+            body = chance.randbytes(size)
             s3.put_object(Bucket="photos", Key=key, Body=body)
             stored[key] = body
         assert {key: s3.get_object(Bucket="photos", Key=key)["Body"].read() for key in stored} == stored

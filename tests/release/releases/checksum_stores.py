@@ -39,7 +39,8 @@ class ChecksumStores(SnapshotStores):
 
     def data_facts(self, endpoint: str) -> Facts:
         """The facts of ``data``, or of a store that was restored from its backups."""
-        owner, facts = proxied_client(endpoint), snapshot_facts(endpoint)
+        owner = proxied_client(endpoint)
+        facts = snapshot_facts(endpoint)
         facts["default storage classes"] = {
             name: ask(owner, "get_bucket_default_storage_class", headers=False, Bucket=name)
             for name in facts["usage"]["names"]

@@ -33,7 +33,8 @@ class Comparison:
 
 def compare(before: Mapping[str, Any], now: Mapping[str, Any]) -> Comparison:
     """Compare each fact of ``before``. Fields, headers and entries that are new are no difference."""
-    old, new = dict(_leaves(before)), dict(_leaves(now))
+    old = dict(_leaves(before))
+    new = dict(_leaves(now))
     kinds: dict[Path, list[str]] = defaultdict(list)
     wider = set()
     for path, value in old.items():

@@ -46,7 +46,8 @@ def customer_key(key: str, secret: bytes = b"a test key of thirty-two bytes..") 
 
 def stored_facts(server: ServerProcess, manifest: Mapping[str, Any]) -> Facts:
     """The part ``state`` of the manifest."""
-    s3, endpoint = proxied_client(server.url), server.url
+    s3 = proxied_client(server.url)
+    endpoint = server.url
     buckets = admin(endpoint, "GET", "/buckets")["buckets"]
     return {
         "list of buckets": _document(s3, "list_buckets"),
@@ -66,9 +67,11 @@ def stored_facts(server: ServerProcess, manifest: Mapping[str, Any]) -> Facts:
 
 def delivered_facts(endpoint: str, messages: Iterable[Request], office: str) -> Facts:
     """The part ``afterwards`` of the manifest: what the webhook and the replication target have."""
-    s3, statuses = proxied_client(endpoint), {}
+    s3 = proxied_client(endpoint)
+    statuses = {}
     for entry in s3.list_object_versions(Bucket="replicated")["Versions"]:
-        key, version = entry["Key"], entry["VersionId"]
+        key = entry["Key"]
+        version = entry["VersionId"]
         head = s3.head_object(Bucket="replicated", Key=key, VersionId=version, **customer_key(key))
         statuses[f"{key} {version}"] = head.get("ReplicationStatus")
     return {
@@ -90,7 +93,8 @@ def bucket_facts(s3: Any, bucket: str) -> Facts:
     facts["versions"] = pages(s3, "list_object_versions", "Versions", "DeleteMarkers", Bucket=bucket)
     facts["uploads"] = pages(s3, "list_multipart_uploads", "Uploads", Bucket=bucket)
     for entry in facts["versions"].get("Versions", []):
-        key, version = entry["Key"], entry["VersionId"]
+        key = entry["Key"]
+        version = entry["VersionId"]
         facts[f"object {key!r} {version}"] = _version(s3, bucket, key, version)
     for entry in facts["uploads"].get("Uploads", []):
         key = entry["Key"]
@@ -104,7 +108,8 @@ def _document(service: Any, operation: str, **parameters: Any) -> Facts:
 
 
 def _version(s3: Any, bucket: str, key: str, version: str) -> Facts:
-    which, secret = {"Bucket": bucket, "Key": key, "VersionId": version}, customer_key(key)
+    which = {"Bucket": bucket, "Key": key, "VersionId": version}
+    secret = customer_key(key)
     whole = ask(s3, "get_object", **which, **secret, ChecksumMode="ENABLED")
     facts = {
         "get": whole,
@@ -134,7 +139,8 @@ def _annotations(s3: Any, which: Mapping[str, str]) -> Facts:
 
 
 def _users(endpoint: str, users: Mapping[str, list[str]]) -> Facts:
-    iam, kinds = client(endpoint, service="iam"), ["User", "Group", "LocalManagedPolicy"]
+    iam = client(endpoint, service="iam")
+    kinds = ["User", "Group", "LocalManagedPolicy"]
     facts = {"all": _document(iam, "get_account_authorization_details", Filter=kinds)}
     for user, (access_key, secret_key) in users.items():
         s3 = client(endpoint, (access_key, secret_key))
@@ -167,7 +173,8 @@ def _events(messages: Iterable[Request]) -> dict[str, list[Facts]]:
     events: dict[str, list[Facts]] = {}
     for message in messages:
         for record in json.loads(message.body).get("Records", []):
-            bucket, key = record["s3"]["bucket"]["name"], unquote_plus(record["s3"]["object"]["key"])
+            bucket = record["s3"]["bucket"]["name"]
+            key = unquote_plus(record["s3"]["object"]["key"])
             records = events.setdefault(f"{message.target} {bucket} {key}", [])
             if record not in records:
                 records.append(record)

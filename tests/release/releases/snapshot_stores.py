@@ -69,7 +69,8 @@ class SnapshotStores:
 
 def snapshot_facts(endpoint: str) -> Facts:
     """All buckets, forks and snapshots of ``data``."""
-    s3, user = proxied_client(endpoint), client(endpoint, USER)
+    s3 = proxied_client(endpoint)
+    user = client(endpoint, USER)
     names = [entry["Name"] for entry in s3.list_buckets()["Buckets"]]
     usage = {entry["name"]: entry for entry in admin(endpoint, "GET", "/buckets")["buckets"]}
     facts: Facts = {"usage": {"names": names, **usage}}
@@ -88,7 +89,9 @@ def snapshot_facts(endpoint: str) -> Facts:
 
 def dialect_facts(endpoint: str) -> Facts:
     """The store ``minio``. With AWS's rules, each of the probes has another result."""
-    s3, user, media = proxied_client(endpoint), client(endpoint, USER), {"Bucket": "media"}
+    s3 = proxied_client(endpoint)
+    user = client(endpoint, USER)
+    media = {"Bucket": "media"}
     oldest = s3.list_object_versions(**media, Prefix="denied")["Versions"][-1]["VersionId"]
     probes = {
         "dialect": admin(endpoint, "GET", "/server").get("dialect"),
@@ -104,7 +107,8 @@ def dialect_facts(endpoint: str) -> Facts:
 
 def folder_facts(endpoint: str) -> Facts:
     """The folder ``share``, after the first scan."""
-    s3, user = client(endpoint), client(endpoint, USER)
+    s3 = client(endpoint)
+    user = client(endpoint, USER)
     wait_for(lambda: _anonymous(f"{endpoint}/_bleepstore/health/ready") == 200, "the first scan")
     names = [entry["Name"] for entry in s3.list_buckets()["Buckets"]]
     facts: Facts = {"buckets": {"names": names}}

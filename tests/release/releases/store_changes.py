@@ -38,7 +38,8 @@ def continue_uploads(endpoint: str, manifest: Manifest) -> None:
 
 def continue_rights(endpoint: str, manifest: Manifest) -> None:
     """Locks hold, quotas refuse, versions are restored, and a user writes."""
-    first, alice = client(endpoint), client(endpoint, ACCOUNTS["alice"])
+    first = client(endpoint)
+    alice = client(endpoint, ACCOUNTS["alice"])
     locked = first.list_object_versions(Bucket="locked")["Versions"]
     assert len(locked) == 3
     for entry in locked:

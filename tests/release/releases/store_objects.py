@@ -65,7 +65,8 @@ def _keys(endpoint: str, first: Any) -> None:
 def _checksums(first: Any) -> None:
     for size in (0, 1, 65536, 65537, MIB):
         for algorithm in CHECKSUMS:
-            key, data = f"{algorithm}/{size}", body(algorithm, size)
+            key = f"{algorithm}/{size}"
+            data = body(algorithm, size)
             first.put_object(Bucket="checksums", Key=key, Body=data, ChecksumAlgorithm=algorithm)
         for name, header in (("MD5", "ChecksumMD5"), ("none", "ContentMD5")):
             data = body(name, size)
@@ -147,7 +148,8 @@ def _upload(
         **chosen,
         **({"ChecksumType": kind} if kind else {}),
     )
-    which, parts = {"Bucket": "multipart", "Key": key, "UploadId": begun["UploadId"]}, []
+    which = {"Bucket": "multipart", "Key": key, "UploadId": begun["UploadId"]}
+    parts = []
     for number, size in enumerate(sizes, 1):
         reply = first.upload_part(**which, PartNumber=number, Body=body(f"{key} {number}", size), **chosen)
         named = {name: reply[name] for name in ("ETag", f"Checksum{algorithm}") if name in reply}

@@ -98,7 +98,8 @@ def _quotas(endpoint: str, first: Any) -> None:
 
 
 def _users(endpoint: str) -> dict[str, tuple[str, str]]:
-    iam, keys = client(endpoint, service="iam"), {}
+    iam = client(endpoint, service="iam")
+    keys = {}
     iam.create_group(GroupName="readers")
     iam.put_group_policy(GroupName="readers", PolicyName="reads-versioned", PolicyDocument=READ_POLICY)
     for user in ("in-group", "inline", "managed", "disabled", "nothing"):

@@ -31,7 +31,8 @@ runpy.run_module("bleepstore", run_name="__main__")
 @pytest.mark.parametrize("release", RELEASES)
 def test_backup_of_a_release_is_restored_and_its_schema_is_accepted_after_an_upgrade(release, tmp_path):
     data = unpack(archive_of(release), tmp_path, "data") / "data"
-    backup, new = tmp_path / "backup", tmp_path / "new"
+    backup = tmp_path / "backup"
+    new = tmp_path / "new"
     code = {} if release == WITHOUT_BACKUP else environment_of(release, tmp_path / "code")
     done = subprocess.run(
         [sys.executable, "-c", WITH_ONE_THREAD, "backup", data, backup],

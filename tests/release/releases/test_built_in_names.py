@@ -33,7 +33,8 @@ def mistakes(names: set[tuple[str, str]]) -> list[str]:
         # In f5aed7d, most commands did not come from a plugin.
         commands = {("command", line.split()[0]) for line in read(release, "command-lines.txt").splitlines()}
         history.append((tuple(recorded(release)["version"]), pairs(recorded(release)) | commands))
-    last, lines = max(version for version, _ in history), []
+    last = max(version for version, _ in history)
+    lines = []
     for kind, name in sorted(names):
         having = [version for version, taken in history if (kind, name) in taken]
         lacking = [version for version, taken in history if (kind, name) not in taken]

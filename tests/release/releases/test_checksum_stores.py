@@ -107,7 +107,8 @@ def test_backup_is_restored_with_only_its_target_and_key(stores, number):
 
 def test_objects_come_back_and_backups_continue_after_the_removed_one(stores):
     (stores.folder / "target/points/0000000077").unlink()  # the stray file would stop the removal of backups
-    data, configuration = stores.folder / "data", ("--config", stores.folder / "source.yaml")
+    data = stores.folder / "data"
+    configuration = ("--config", stores.folder / "source.yaml")
     with stores.serving("data") as server:
         run("backups", "get", "s3://photos/deleted", data, *stores.target, *configuration)
         assert content(server, "photos", "deleted") == body("deleted", FILE_SIZE)

@@ -47,7 +47,8 @@ def additions_to_closed_api(released: Any, current: Any) -> set[str]:
 
 def changes_of_closed_levels(released: Any, current: Any) -> list[str]:
     """One line for each mistake. Levels that depend on the fields are tested in ``test_codec.py``."""
-    closed, lines = released["level"], []
+    closed = released["level"]
+    lines = []
     for name, (level, fields) in current["records"].items():
         old_level, old_fields = released["records"].get(name, (None, []))
         if fields[: len(old_fields)] != old_fields:

@@ -36,7 +36,8 @@ def test_store_reads_the_same_while_its_targets_fail(store: FeatureStore) -> Non
 
 
 def test_waiting_events_and_replicas_arrive_and_keep_the_feature_level(store: FeatureStore) -> None:
-    level, recorded = feature_level_of(store.database), store.manifest["afterwards"]
+    level = feature_level_of(store.database)
+    recorded = store.manifest["afterwards"]
     with store.with_working_targets() as (endpoint, webhook, office):
 
         def count(path: str, entries: str, field: str) -> int:
@@ -58,7 +59,8 @@ def test_release_is_named_as_the_oldest_that_opens_its_store(tmp_path: Path) -> 
 
 def test_encrypted_objects_read_the_same_after_rotation_and_rekey(tmp_path: Path) -> None:
     """The rekey encrypts plain objects, so these are not compared."""
-    store, buckets = FeatureStore(tmp_path), ("encrypted", "annotated")
+    store = FeatureStore(tmp_path)
+    buckets = ("encrypted", "annotated")
     Command(store.server, "key", "add", store.folder / "root.key", then=None).finish()
     Command(store.server, "key", "rotate").finish()
     Command(store.server, "rekey").finish()

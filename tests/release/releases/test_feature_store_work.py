@@ -53,7 +53,8 @@ def test_suspended_job_runs_after_its_confirmation(store: FeatureStore, s3: Any)
 
 @pytest.mark.parametrize("kind", ["sse-s3", "sse-kms", "sse-c"])
 def test_encrypted_upload_is_completed_with_its_stored_last_part(s3: Any, kind: str) -> None:
-    key, first = f"{kind} unfinished", body("first", 5 * MIB)
+    key = f"{kind} unfinished"
+    first = body("first", 5 * MIB)
     (upload,) = s3.list_multipart_uploads(Bucket="encrypted", Prefix=key)["Uploads"]
     which = {"Bucket": "encrypted", "Key": key, "UploadId": upload["UploadId"], **customer_key(key)}
     s3.upload_part(**which, PartNumber=1, Body=first)

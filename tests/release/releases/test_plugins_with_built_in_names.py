@@ -128,7 +128,8 @@ def test_plugin_keeps_its_names_after_an_upgrade(release, tmp_path, monkeypatch)
         s3.create_bucket(Bucket="site")
         (query,) = operations.values()
         assert request(f"{server.url}/site?{query}", "PUT").decode() == " ".join(SECTIONS)
-    server.code, server.environ = {}, {**environ, "MINIO_BROWSER": "on"}
+    server.code = {}
+    server.environ = {**environ, "MINIO_BROWSER": "on"}
     with running(server) as s3:
         assert request(f"{server.url}/site?website", "PUT").decode() == " ".join(SECTIONS)
         queue = {"QueueArn": "arn:aws:sqs:us-east-1::absent", "Events": ["s3:ObjectCreated:*"]}

@@ -30,7 +30,8 @@ def test_sqlite_modules_of_release_are_imported_by_their_old_names(release):
     code = sources_of(release)
     if code is None:
         pytest.skip(f"the code of release {release} needs git and a clone with this commit")
-    source, removed = code / "core/src", REMOVED_FROM_SQLITE.get(release, "").split()
+    source = code / "core/src"
+    removed = REMOVED_FROM_SQLITE.get(release, "").split()
     files = (file.relative_to(source) for file in source.glob("bleepstore/sqlite/**/[!_]*.py"))
     modules = [(".".join(file.parent.parts), file.stem) for file in files if file.stem not in removed]
     assert len(modules) > 10

@@ -122,7 +122,8 @@ def test_command_lines_of_a_release_parse(release):
 
 def test_abbreviated_options_of_a_release_keep_their_meaning(release):
     """If this fails, give the new option another name, or call ``keep_abbreviations``."""
-    root, released = parser_of(None), {}
+    root = parser_of(None)
+    released = {}
     for words in map(shlex.split, read(release, "command-lines.txt").splitlines()):
         released.setdefault(command_of(root, words), {"--help"}).update(w for w in words if w[:2] == "--")
     lost = [

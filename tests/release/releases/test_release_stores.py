@@ -18,7 +18,8 @@ ADMINISTRATOR = {"f5aed7d": ("rights of first in ", "bucket acls / object 'writt
 
 
 def test_store_of_a_release_reads_the_same(release, store):
-    corrected, allowed = CORRECTED.get(release, ()), ADMINISTRATOR.get(release, ())
+    corrected = CORRECTED.get(release, ())
+    allowed = ADMINISTRATOR.get(release, ())
     found = compare(store.manifest["state"], read_facts(store.endpoint, store.manifest))
     assert [line for line in found.lost if not any(re.search(known, line) for known in corrected)] == []
     assert [place for place in found.wider if not place.startswith(allowed)] == []

@@ -27,7 +27,8 @@ def test_each_action_that_release_0_5_lacks_needs_a_feature_level(tmp_path):
 
 
 def test_release_0_5_refuses_store_and_backup_after_the_first_default(tmp_path):
-    code, server = environment_of("75fe60f", tmp_path / "code"), ServerProcess(tmp_path / "server")
+    code = environment_of("75fe60f", tmp_path / "code")
+    server = ServerProcess(tmp_path / "server")
     try:
         bucket = server.start().bucket("key")
         set_default(server.s3, bucket, "STANDARD")

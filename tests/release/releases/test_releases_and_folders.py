@@ -59,18 +59,22 @@ def server(tmp_path: Path):
 
 
 def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(server: ServerProcess) -> None:
-    release, folder = server.code, share_of(server) / "docs"
+    release = server.code
+    folder = share_of(server) / "docs"
     for key, content in {**UPLOADS, "edited": b"price=10", EXCLUDED: b"old"}.items():
         server.s3.put_object(**DOCS, Key=key, Body=content, **DESCRIPTION)
     server.s3.complete_multipart_upload(**begin_upload(server, "parts"))
     unfinished = begin_upload(server, "unfinished")
-    before, hidden = facts(server, KEPT), facts(server, [EXCLUDED])
+    before = facts(server, KEPT)
+    hidden = facts(server, [EXCLUDED])
     assert server.stop() == 0
     (folder / "edited").write_bytes(b"price=99")
     os.utime(folder / "edited", (2e9, 2e9))
     # An event of a scan needs a new row.
     query = "SELECT key, seq FROM current WHERE CAST(key AS TEXT) != 'edited' ORDER BY key"
-    level, rows, files = feature_level_of(server.data / "metadata.db"), server.rows(query), states(folder)
+    level = feature_level_of(server.data / "metadata.db")
+    rows = server.rows(query)
+    files = states(folder)
 
     server.code = {}
     server.start()

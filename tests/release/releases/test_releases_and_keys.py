@@ -46,7 +46,8 @@ def restart(server, code):
 
 
 def test_release_0_3_serves_a_store_with_sessions_and_three_generated_keys(server, code):
-    level, first = level_of(server), create_user(server.url)
+    level = level_of(server)
+    first = create_user(server.url)
     keys = [first, add_access_key(server.url, FIRST, UserName=first.user)]
     keys.append(add_access_key(server.url, FIRST, UserName=first.user, AccessKeyId="anna=b+c@d.e_f-GH"))
     session = request_session(server.url, first)

@@ -25,7 +25,8 @@ def server(tmp_path):
 
 
 def start_and_stop(server, code, settings):
-    server.code, server.settings = code, settings
+    server.code = code
+    server.settings = settings
     assert server.start().stop() == 0
 
 

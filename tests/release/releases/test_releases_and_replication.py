@@ -41,7 +41,8 @@ def test_release_opens_the_store_until_it_uses_replication(
     level = feature_level_of(database)
     try:
         s3 = client(server.start().url)
-        source, copy = versioned_bucket(s3), versioned_bucket(s3)
+        source = versioned_bucket(s3)
+        copy = versioned_bucket(s3)
         s3.put_object(Bucket=source, Key="a")
         s3.delete_object(Bucket=source, Key="a")
         s3.delete_bucket_replication(Bucket=source)

@@ -62,7 +62,8 @@ def test_undo_keeps_objects_that_the_release_has_rekeyed_and_says_so(server, cod
     server.run("key", "rotate")
     assert "3 versions rewritten" in server.run("rekey")
 
-    url, time = server.console, {"time": f"{moment.astimezone():%Y-%m-%dT%H:%M:%S}"}
+    url = server.console
+    time = {"time": f"{moment.astimezone():%Y-%m-%dT%H:%M:%S}"}
     with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
         console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
         assert console.get("/buckets/vault/at", params=time).text.count("may have been written later") == 2
@@ -79,7 +80,8 @@ def test_release_undoes_an_import_and_keeps_objects_that_were_rekeyed_today(serv
     s3 = server.start().s3
     versioned_bucket(s3, "vault")
     s3.put_object(Bucket="vault", Key="kept", Body=b"kept", **MODES["s3"])
-    moment, file = next_moment(), tmp_path / "files" / "vault" / "imported"
+    moment = next_moment()
+    file = tmp_path / "files" / "vault" / "imported"
     file.parent.mkdir(parents=True)
     file.write_bytes(b"old file")
     os.utime(file, (1e9, 1e9))

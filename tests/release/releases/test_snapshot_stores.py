@@ -40,7 +40,8 @@ def test_snapshots_and_forks_read_the_same_after_an_upgrade_and_the_way_back(sto
 
 def test_snapshot_is_forked_and_restored_and_a_fork_outlasts_its_source(stores):
     with stores.serving("data") as server:
-        s3, options = server.s3, ("--config", stores.folder / "source.yaml", "--endpoint", server.url)
+        s3 = server.s3
+        options = ("--config", stores.folder / "source.yaml", "--endpoint", server.url)
         run("fork", "photos@monday", "again", *options)
         tags = s3.get_object_tagging(Bucket="again", Key="deleted")["TagSet"]
         assert tags == [{"Key": "day", "Value": "monday"}]
@@ -62,7 +63,8 @@ def test_backup_is_restored_with_only_its_target_and_key_and_continued(stores, n
     listed = json.loads(run("backups", "list", *stores.target, "--json"))["backups"]
     assert_unchanged({"list": stores.manifest["list of backups"]}, {"list": listed}, at_least=9)
     (time,) = (backup["time"] for backup in listed if backup["number"] == number)
-    restored, configuration = stores.folder / "restored", stores.folder / "restored.yaml"
+    restored = stores.folder / "restored"
+    configuration = stores.folder / "restored.yaml"
     run("restore", restored, *stores.target, option, time if option == "--at" else number, "--verify")
     text = (stores.folder / "source.yaml").read_text()
     configuration.write_text(text.replace('"root.key"', '"restored.root.key"'))

@@ -53,8 +53,10 @@ class TwoDiskStore:
         self.folder = unpack(ARCHIVE, folder) / RELEASE
         self.has_labels = restore_attributes(ARCHIVE, folder)
         self.manifest: Facts = json.loads((self.folder / "manifest.json").read_text(encoding="utf-8"))
-        self.data, self.disk = self.folder / "data", self.folder / "disk2"
-        self.backup, self.configuration = self.folder / "backup", self.folder / "source.yaml"
+        self.data = self.folder / "data"
+        self.disk = self.folder / "disk2"
+        self.backup = self.folder / "backup"
+        self.configuration = self.folder / "source.yaml"
         run("disks", "add", self.data, self.disk)
 
     def restore_backup(self) -> Path:

@@ -30,7 +30,8 @@ class Issued:
     def write(self, folder: Path, *trusted: Issued) -> dict[str, Any]:
         """Write the files of a node. Returns its section ``cluster.tls``, with ``log``."""
         folder.mkdir(parents=True, exist_ok=True)
-        certificate, key = folder / "cluster.pem", folder / "cluster.key"
+        certificate = folder / "cluster.pem"
+        key = folder / "cluster.key"
         certificate.write_bytes(
             b"".join(one.certificate.public_bytes(Encoding.PEM) for one in (self, *trusted))
         )

@@ -80,7 +80,8 @@ def trusted_replica() -> None:
 
 def quick_repair() -> None:
     """No fault: rounds of repair follow each other at once, so that a test need not wait for them."""
-    repair_schedule.DELAYS, repair_schedule.MAX_REST = (1.0, 1.0), 1.0
+    repair_schedule.DELAYS = (1.0, 1.0)
+    repair_schedule.MAX_REST = 1.0
 
 
 FAULTS: dict[str, Callable[[], None]] = {

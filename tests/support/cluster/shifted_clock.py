@@ -22,7 +22,8 @@ class ShiftedClock:
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
         """Shift the clock before the first request."""
-        file, real = Path(os.environ[VARIABLE]), time.time_ns
+        file = Path(os.environ[VARIABLE])
+        real = time.time_ns
 
         def time_ns() -> int:
             return real() + int(

@@ -30,7 +30,8 @@ T = TypeVar("T")
 
 CLONE_NEWNET = 0x40000000
 TUNSETIFF = 0x400454CA
-IFF_TUN, IFF_NO_PI = 0x0001, 0x1000
+IFF_TUN = 0x0001
+IFF_NO_PI = 0x1000
 PACKET = 16_000
 """Bytes of a packet at most: fewer and larger ones than on a wire, as each costs the carrier as much."""
 

@@ -36,9 +36,11 @@ def with_scopes(endpoint: str) -> Iterator[Scopes]:
 
 
 def _ask(request: Request) -> Answer:
-    scopes, path = request.faults, urlsplit(request.target).path
+    scopes = request.faults
+    path = urlsplit(request.target).path
     assert isinstance(scopes, Scopes)
-    scope, operation = request.headers.get(HEADER), request.query.get("comp")
+    scope = request.headers.get(HEADER)
+    operation = request.query.get("comp")
     if scope not in (None, SCOPE):
         return _error(400, "InvalidEncryptionScope")
     if operation in ("block", "blocklist") and scopes.blocks.get(path, scope) != scope:
@@ -64,7 +66,8 @@ def _error(status: int, code: str) -> Answer:
 
 def _put_blob_from_url(request: Request) -> Answer:
     """Read the source with the signature in its URL, and write it under the precondition of the request."""
-    headers, emulator = request.headers, f"http://{request.faults.upstream}"
+    headers = request.headers
+    emulator = f"http://{request.faults.upstream}"
     url = urlsplit(headers["x-ms-copy-source"])
     with BlobClient.from_blob_url(f"{emulator}{url.path}?{url.query}") as source:
         data = source.download_blob().readall()

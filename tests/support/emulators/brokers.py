@@ -73,7 +73,8 @@ class BrokerProcess:
 
     def stop(self) -> None:
         """Kill the program with the processes that it has started. Idempotent."""
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is None:
             return
         with suppress(ProcessLookupError):
@@ -110,7 +111,8 @@ def nats(folder: Path) -> Iterator[BrokerProcess]:
     The users ``publisher`` and ``deaf`` may publish only on ``kit.*``, and ``deaf`` may not subscribe.
     """
     folder.mkdir(parents=True, exist_ok=True)
-    port, configuration = free_port(), folder / "nats.conf"
+    port = free_port()
+    configuration = folder / "nats.conf"
     user = {"user": "kit", "password": PASSWORD, "permissions": {"publish": {"deny": "forbidden"}}}
     publisher = {"user": "publisher", "password": PASSWORD, "permissions": {"publish": "kit.*"}}
     deaf = {**publisher, "user": "deaf", "permissions": {"publish": "kit.*", "subscribe": {"deny": ">"}}}
@@ -129,7 +131,8 @@ def nats(folder: Path) -> Iterator[BrokerProcess]:
 def rabbitmq(folder: Path) -> Iterator[BrokerProcess]:
     """A node with the user ``kit`` only. It finds itself by an epmd of its own, which ends with it."""
     folder.mkdir(parents=True, exist_ok=True)
-    port, names_port = free_port(), free_port()
+    port = free_port()
+    names_port = free_port()
     (folder / "rabbitmq.conf").write_text(
         f"listeners.tcp.1 = 127.0.0.1:{port}\ndefault_user = kit\n"
         f"default_pass = {PASSWORD}\n"

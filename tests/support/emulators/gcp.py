@@ -64,7 +64,8 @@ def ask(request: Request) -> Answer:
     place, _, _ = request.target.partition("/compose?")
     if request.method != "POST" or place == request.target:
         return faulty_http.ask(request)
-    url, query = f"http://{request.faults.upstream}{place}", request.query
+    url = f"http://{request.faults.upstream}{place}"
+    query = request.query
     found = requests.get(url, timeout=30)
     generation = found.json()["generation"] if found.ok else "0"
     if query.get("ifGenerationMatch", generation) != generation:

@@ -30,7 +30,8 @@ class Refused(Exception):
 
     def __init__(self, status: int, reason: str, message: str = "") -> None:
         super().__init__(message or reason)
-        self.status, self.reason = status, reason
+        self.status = status
+        self.reason = reason
 
 
 @dataclass
@@ -238,7 +239,8 @@ class Service:
     # --- listings ---------------------------------------------------------------------------------
 
     def list(self, bucket: str, query: Mapping[str, str]) -> dict[str, Any]:
-        prefix, delimiter = query.get("prefix", ""), query.get("delimiter", "")
+        prefix = query.get("prefix", "")
+        delimiter = query.get("delimiter", "")
         after = base64.b64decode(query.get("pageToken", ""))
         begin = query.get("startOffset", "").encode()
         items: list[dict[str, Any]] = []

@@ -78,7 +78,8 @@ def _ask(service: Service, request: Request) -> Answer:
 
 
 def _serve(service: Service, request: Request) -> Answer:
-    path, query = urlsplit(request.target).path, request.query
+    path = urlsplit(request.target).path
+    query = request.query
     if path == "/storage/v1/b" and request.method == "POST":
         name = json.loads(request.body)["name"]
         service.buckets.setdefault(name, {})
@@ -113,7 +114,8 @@ def _object(service: Service, request: Request, parts: list[Any]) -> Answer:
 
 
 def _media(request: Request, held: Held) -> Answer:
-    resource, size = held.resource, len(held.data)
+    resource = held.resource
+    size = len(held.data)
     hashes = [f"crc32c={resource['crc32c']}"]
     if "md5Hash" in resource:
         hashes.append(f"md5={resource['md5Hash']}")
@@ -134,7 +136,8 @@ def _media(request: Request, held: Held) -> Answer:
     span = re.fullmatch(r"bytes=(\d+)-(\d*)", request.headers.get("range", ""))
     if span is None:
         return 200, headers, held.data
-    start, end = int(span[1]), min(int(span[2] or size - 1), size - 1)
+    start = int(span[1])
+    end = min(int(span[2] or size - 1), size - 1)
     if start >= size:
         raise Refused(416, "requestedRangeNotSatisfiable")
     headers["content-range"] = f"bytes {start}-{end}/{size}"

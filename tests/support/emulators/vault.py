@@ -35,8 +35,10 @@ class Vault:
         folder.mkdir(parents=True, exist_ok=True)
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        authority, https_address = Authority.issue(folder), f"127.0.0.1:{free_port()}"
-        self.https_url, self.ca_file = f"https://{https_address}", authority.ca
+        authority = Authority.issue(folder)
+        https_address = f"127.0.0.1:{free_port()}"
+        self.https_url = f"https://{https_address}"
+        self.ca_file = authority.ca
         tls = {"tls_cert_file": str(authority.certificate), "tls_key_file": str(authority.key)}
         self.root_token = self._unseal_key = ""
         configuration = {
@@ -59,7 +61,8 @@ class Vault:
         is_new = not self.root_token
         if is_new:
             created = self.call("POST", "sys/init", secret_shares=1, secret_threshold=1)
-            self.root_token, self._unseal_key = created["root_token"], created["keys"][0]
+            self.root_token = created["root_token"]
+            self._unseal_key = created["keys"][0]
         self.call("POST", "sys/unseal", key=self._unseal_key)
         if is_new:
             self.call("POST", "sys/mounts/transit", type="transit")

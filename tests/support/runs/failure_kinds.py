@@ -21,7 +21,8 @@ import pytest
 
 from tests.support.repository import ROOT
 
-TIMED_OUT, PORT_TAKEN = "timed out", "port taken"
+TIMED_OUT = "timed out"
+PORT_TAKEN = "port taken"
 LEFT_OPEN = "left open"
 """Python found a socket or file that some test before had left: who fails for it is there by chance."""
 NEVER = ROOT / "tests/faults/durability"

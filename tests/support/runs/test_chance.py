@@ -41,7 +41,8 @@ def test_examples_depend_only_on_the_seed(pytester, monkeypatch):
         (pytester.path / "examples").unlink()
         return lines
 
-    default, seeded = examples(), examples("1", "all")
+    default = examples()
+    seeded = examples("1", "all")
     assert (len(default), default[0][:3], len(seeded), seeded[0][:3]) == (50, "few", 100, "all")
     assert examples("", "", "-p", "bleepstore.s3.table") == default
     assert examples("1", "all") == seeded != examples("2", "all")

@@ -34,7 +34,8 @@ class Bystander:
     """An account or a user that reads an object and lists its bucket."""
 
     def __init__(self, server: ServerProcess, pair: Any = THIRD, bucket: str = "bystander") -> None:
-        self.wire, self._bucket = Wire(server, pair), f"/{bucket}"
+        self.wire = Wire(server, pair)
+        self._bucket = f"/{bucket}"
         self.elapsed = 0.0
         """The seconds of its slowest request by the wall clock. They are for reports, not for assertions."""
         assert self.wire.ask("PUT", self._bucket, b"").status == 200
@@ -71,7 +72,8 @@ class Bystander:
             while True:
                 is_last = ended.wait(0.002)
                 for request in requests:
-                    begun, used = time.monotonic(), processor_time(self.wire.server)
+                    begun = time.monotonic()
+                    used = processor_time(self.wire.server)
                     connection.send(request)
                     assert connection.reply().status == 200
                     elapsed = time.monotonic() - begun

@@ -76,7 +76,8 @@ class Connection:
         while len(self._buffer) < size:
             if not self._more():
                 raise EOFError(f"the connection ended {size - len(self._buffer)} bytes early")
-        found, self._buffer = self._buffer[:size], self._buffer[size:]
+        found = self._buffer[:size]
+        self._buffer = self._buffer[size:]
         return found
 
     def continues(self) -> bool:
@@ -121,7 +122,8 @@ class Connection:
         while left:
             if not self._buffer and not self._more():
                 raise EOFError(f"the connection ended {left} bytes early")
-            piece, self._buffer = self._buffer, b""
+            piece = self._buffer
+            self._buffer = b""
             left -= len(piece)
             yield piece
 

@@ -55,7 +55,8 @@ class Signed:
 
     def chunks(self, pieces: Iterable[bytes]) -> tuple[bytes, str]:
         """All pieces framed and signed, with the empty chunk at the end, and the last signature."""
-        framed, signature = [], self.signature
+        framed = []
+        signature = self.signature
         for piece in [*pieces, b""]:
             signature = self.chunk(signature, piece)
             framed.append(b"%x;chunk-signature=%s\r\n" % (len(piece), signature.encode()))

@@ -19,7 +19,9 @@ from hypothesis import strategies as st
 
 from tests.support.runs.chance import rounds
 
-SECRET, NAME, OTHER_NAME = bytes(range(32)), "a" * 32, "b" * 32
+SECRET = bytes(range(32))
+NAME = "a" * 32
+OTHER_NAME = "b" * 32
 KEY = ObjectKey(Encryption("AES256", 1, "key"), SECRET)
 DATA = random.Random(0).randbytes(4 * BLOCK)
 STORED = KEY.cipher(NAME).encrypt_all(DATA[: 3 * BLOCK])
@@ -27,7 +29,8 @@ STORED = KEY.cipher(NAME).encrypt_all(DATA[: 3 * BLOCK])
 
 class Pieces(BlobReader):
     def __init__(self, data, size):
-        self.data, self.size = data, size
+        self.data = data
+        self.size = size
 
     async def __aiter__(self):
         for at in range(0, len(self.data), self.size):
@@ -41,7 +44,8 @@ class Stored:
     """A backend with one blob, which it reads in pieces of a given size and does not check."""
 
     def __init__(self, data, piece):
-        self.data, self.piece = data, piece
+        self.data = data
+        self.piece = piece
 
     async def open(self, blob, start, length):
         return Pieces(self.data[start : start + length], self.piece)
@@ -58,7 +62,8 @@ def read(stored, start, length, *, size=None, piece=1 << 20):
 
 def test_primitives_give_the_answers_of_their_standards():
     # RFC 5869, test case 1: the first 32 bytes of its output.
-    salt, info = bytes(range(13)), bytes(range(0xF0, 0xFA))
+    salt = bytes(range(13))
+    info = bytes(range(0xF0, 0xFA))
     expected = "3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf"
     assert primitives().derive(b"\x0b" * 22, salt, info).hex() == expected
     # McGrew and Viega, "The Galois/Counter Mode of Operation", test case 14.
@@ -67,7 +72,8 @@ def test_primitives_give_the_answers_of_their_standards():
 
 
 def test_blob_is_what_the_description_of_the_format_says():
-    key, expected = HKDFExpand(SHA256(), 32, f"blob {NAME} ".encode()).derive(SECRET), b""
+    key = HKDFExpand(SHA256(), 32, f"blob {NAME} ".encode()).derive(SECRET)
+    expected = b""
     for number, (block, last) in enumerate(((DATA[:BLOCK], b"\0"), (DATA[BLOCK : BLOCK + 5], b"\1"))):
         encryptor = Cipher(algorithms.AES(key), modes.GCM(number.to_bytes(12, "big"))).encryptor()
         encryptor.authenticate_additional_data(last)
@@ -103,7 +109,8 @@ def test_write_in_any_pieces_stores_the_same_bytes(sizes):
     data = (DATA * 3)[: sum(sizes)]
 
     async def write():
-        storage, at = MemoryBackend(), 0
+        storage = MemoryBackend()
+        at = 0
         await storage.start("store", fresh=True)
         staged = await EncryptingBlob.stage(storage, KEY, NAME, None)
         for size in sizes:

@@ -161,7 +161,8 @@ async def test_many_readers_of_a_changed_object_adopt_it_once(server, no_digests
 async def test_object_that_is_always_being_overwritten_is_read(server):
     """Writes of this server overtake each attempt except the last, which blocks them."""
     await server.put("/bucket/key", b"0")
-    numbers, writes = iter(range(1, 99)), []
+    numbers = iter(range(1, 99))
+    writes = []
     locks = server.gateway.keys
 
     async def overwrite() -> None:
@@ -331,7 +332,8 @@ async def test_changed_object_is_authorized_again(server, monkeypatch):
 async def test_read_during_a_write_waits_for_its_commit(server, monkeypatch):
     """The new object is published but not committed: the row still describes the replaced object."""
     await server.put("/bucket/key", b"old")
-    commits, going_on = asyncio.Event(), asyncio.Event()
+    commits = asyncio.Event()
+    going_on = asyncio.Event()
     apply: Callable[..., Any] = server.engine.apply
 
     async def slow(command: Any) -> Any:

@@ -310,7 +310,8 @@ async def test_lost_answer_is_resolved_once_upstream_is_back(server, monkeypatch
 async def test_published_put_is_recorded_once_metadata_is_back(server, monkeypatch, refusal):
     """The old object was replaced. If the new one were removed, nothing would be left."""
     await server.put("/bucket/key", b"old")
-    apply, full = server.engine.apply, True
+    apply = server.engine.apply
+    full = True
 
     async def refusing(command: Any) -> Any:
         if full and type(command).__name__ == "CommitObject":

@@ -14,7 +14,8 @@ from bleepstore.testing.memory_upstream import Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
-SMALL, LARGE = b"small", bytes(range(256)) * 16_384
+SMALL = b"small"
+LARGE = bytes(range(256)) * 16_384
 
 
 def damage(server, key: str = "key") -> None:
@@ -97,7 +98,8 @@ async def test_event_loop_runs_while_a_read_combines_the_checksums_of_many_parts
     await put_in_parts(server, LARGE * 2, b"the end", x_amz_checksum_algorithm="CRC32")
     row = await server.row("key")
     (part,) = await server.engine.parts(row.segments, limit=1)
-    count, turns = 4 * GROUP_SIZE, 0
+    count = 4 * GROUP_SIZE
+    turns = 0
 
     async def parts(segments):
         return [part] * count

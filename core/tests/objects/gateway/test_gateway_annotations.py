@@ -27,7 +27,8 @@ async def test_copy_has_annotations_and_overwrite_removes_them(server: Any) -> N
 async def test_annotation_is_501_if_the_gateway_passed_an_encryption_to_the_cloud(
     launch: Callable[..., Any], algorithm: str, encrypted_at_rest: bool, status: int
 ) -> None:
-    server, encryption = await launch(encrypted_at_rest=encrypted_at_rest), {ALGORITHM: algorithm}
+    server = await launch(encrypted_at_rest=encrypted_at_rest)
+    encryption = {ALGORITHM: algorithm}
     await server.put("/bucket/encrypted", b"data", **encryption)
     await server.put("/bucket/plain", b"data")
     await server.put(f"/bucket/plain{NOTE}", b"text")

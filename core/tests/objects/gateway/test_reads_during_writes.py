@@ -68,7 +68,8 @@ class Stalled:
 
 
 async def stall(server, point: str, method: str, path: str, body: bytes = b"", **headers: Any) -> Stalled:
-    reached, released = asyncio.Event(), asyncio.Future()
+    reached = asyncio.Event()
+    released = asyncio.Future()
 
     async def wait() -> None:
         reached.set()
@@ -111,7 +112,8 @@ async def test_get_completes_a_published_write_and_is_authorized_again(reader, w
     write = await stall_write(writer, kind, "publish answered")
     assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 403
     assert await reader.get("/bucket/key") == b"new"
-    row, commands = await reader.row("key"), reader.engine_seq()
+    row = await reader.row("key")
+    commands = reader.engine_seq()
     assert row.properties.acl is not None
 
     answer = await write.finish()
@@ -264,7 +266,8 @@ async def test_upkeep_keeps_the_intent_of_a_write_of_its_own_process(reader):
 
 
 async def test_write_that_stalled_before_its_publication_is_given_up(reader, writer, monkeypatch):
-    apply, clock = writer.engine.apply, writer.gateway.engines.clock
+    apply = writer.engine.apply
+    clock = writer.gateway.engines.clock
 
     async def apply_and_stall(command: Any) -> Any:
         result = await apply(command)
@@ -282,7 +285,8 @@ async def test_get_leaves_a_new_intent_to_its_writer(reader, writer, monkeypatch
     monkeypatch.setattr(writes, "HEAD_START", 60_000, raising=False)
     monkeypatch.setattr(writes, "attempts", engines.attempts)
     write = await stall_write(writer, "put", "publish answered")
-    checks, intent = asyncio.Semaphore(0), reader.engine.intent
+    checks = asyncio.Semaphore(0)
+    intent = reader.engine.intent
 
     async def counted(bucket: int, key: str) -> Any:
         checks.release()

@@ -12,7 +12,8 @@ from bleepstore.upkeep.cleanup import expire_uploads, remove_garbage
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 MIB = 1 << 20
-FIRST, LAST = b"1" * (5 * MIB), b"2" * 10
+FIRST = b"1" * (5 * MIB)
+LAST = b"2" * 10
 
 
 @pytest.fixture(
@@ -234,7 +235,8 @@ async def test_part_that_upstream_keeps_is_the_one_of_the_row(server, monkeypatc
     server.upstream.parts = OneOfANumber()
     for found in server.upstream.uploads.values():
         found.parts = OneOfANumber()
-    apply, commits = server.engine.apply, iter(range(10))
+    apply = server.engine.apply
+    commits = iter(range(10))
 
     async def in_another_order(command):
         if type(command).__name__ == "CommitPart":
@@ -273,7 +275,8 @@ async def test_part_that_another_worker_has_replaced_upstream_is_invalid_until_i
     server, launch, upstream
 ):
     """Two clients send part 1. The cloud has the part that arrived last, and the row the last commit."""
-    other, upload = await launch(), await begin(server)
+    other = await launch()
+    upload = await begin(server)
     kept = OneOfANumber()
     upstream.parts = kept
     for found in upstream.uploads.values():

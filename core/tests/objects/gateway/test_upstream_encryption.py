@@ -18,8 +18,10 @@ pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 Server = Any
 ALGORITHM = "x-amz-server-side-encryption"
 KEY = f"{ALGORITHM}-aws-kms-key-id"
-ALIAS, ARN = "alias/photos", "arn:aws:kms:us-east-1:123456789012:key/1"
-AES256, KMS = {ALGORITHM: "AES256"}, {ALGORITHM: "aws:kms", KEY: ALIAS}
+ALIAS = "alias/photos"
+ARN = "arn:aws:kms:us-east-1:123456789012:key/1"
+AES256 = {ALGORITHM: "AES256"}
+KMS = {ALGORITHM: "aws:kms", KEY: ALIAS}
 ANSWER = {ALGORITHM: "aws:kms", KEY: ARN}
 SSE_C = {
     "x-forwarded-proto": "https",

@@ -104,7 +104,8 @@ def impatient(monkeypatch) -> None:
 
 
 async def test_put_during_a_stalled_write_of_another_process_is_503(launch, impatient):
-    one, two = await launch(), await launch()
+    one = await launch()
+    two = await launch()
     pause = one.upstream.pause("publish")
     first = asyncio.create_task(one.put("/bucket/key", b"one"))
     await reached(pause)
@@ -119,7 +120,8 @@ async def test_put_during_a_stalled_write_of_another_process_is_503(launch, impa
 
 async def test_intent_older_than_its_lease_is_resolved_though_its_process_lives(launch, impatient):
     """The late writer gets an error for an unknown result. The object of the other one stays."""
-    one, two = await launch(), await launch()
+    one = await launch()
+    two = await launch()
     await one.put("/bucket/key", b"old")
     pause = one.upstream.pause("publish")
     late = asyncio.create_task(one.send("PUT", "/bucket/key", b"late"))
@@ -134,7 +136,8 @@ async def test_intent_older_than_its_lease_is_resolved_though_its_process_lives(
 
 
 async def test_intent_of_a_dead_process_is_resolved_at_once(launch):
-    one, two = await launch(), await launch()
+    one = await launch()
+    two = await launch()
     assert one.engine.is_writer
     pause = two.upstream.pause("publish")
     request = asyncio.create_task(two.send("PUT", "/bucket/key", b"two"))
@@ -239,7 +242,8 @@ async def test_stop_has_a_timeout(server, launch, monkeypatch, caplog):
 
 
 async def test_published_write_is_recorded_though_the_command_queue_was_full(server, monkeypatch):
-    apply, refused = server.engine.apply, iter([True, True])
+    apply = server.engine.apply
+    refused = iter([True, True])
 
     async def busy(command: Any) -> Any:
         if type(command).__name__ == "CommitObject" and next(refused, False):
@@ -255,7 +259,8 @@ async def test_published_write_is_recorded_though_the_command_queue_was_full(ser
 
 
 async def test_key_locks_are_fair_and_removed_after_their_last_user():
-    locks, order = KeyLocks(), []
+    locks = KeyLocks()
+    order = []
 
     async def take(n: int) -> None:
         async with locks.hold("key"):

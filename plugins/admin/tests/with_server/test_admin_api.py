@@ -96,7 +96,8 @@ def test_user_keeps_deleted_objects_with_the_rights_for_versioning_and_lifecycle
     server, new_user, bucket
 ):
     path = f"/_bleepstore/v1/buckets/{bucket}"
-    rules, versioning = "s3:*LifecycleConfiguration", "s3:*Versioning"
+    rules = "s3:*LifecycleConfiguration"
+    versioning = "s3:*Versioning"
     for actions, status in (([rules], 403), ([versioning], 403), ([rules, versioning, "s3:ListBucket"], 200)):
         wire = Wire(server, new_user(allow(actions)))
         assert wire.ask("PUT", f"{path}/keep-deleted", b'{"days": 7}').status == status

@@ -44,7 +44,8 @@ def test_details_have_query_headers_and_deleted_keys(watched, s3, bucket):
 
 @pytest.mark.parametrize("version", ["s3v4", "s3"])
 def test_no_secret_is_recorded_from_headers_or_query(watched, connect, new_session, bucket, version):
-    keys, customer_key = new_session(FIRST), b"c" * 32
+    keys = new_session(FIRST)
+    customer_key = b"c" * 32
     s3 = connect("s3", keys, signature_version=version)
     url = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "a"})
     query = {name.lower(): value for name, (value,) in parse_qs(urlsplit(url).query).items()}

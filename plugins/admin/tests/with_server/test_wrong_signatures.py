@@ -222,7 +222,8 @@ def test_text_of_the_client_cannot_leave_its_quotes(own):
 def test_flood_is_examined_only_in_part(tmp_path):
     server = ServerProcess(tmp_path, workers=1).start()
     try:
-        bucket, count = uuid.uuid4().hex, 3 * MAX_GUESSED
+        bucket = uuid.uuid4().hex
+        count = 3 * MAX_GUESSED
         traced(server)
         wire = Wire(server, Account(FIRST.access_key, FIRST.secret_key + "\n"))
         for _ in range(count):

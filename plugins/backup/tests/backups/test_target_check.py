@@ -244,7 +244,8 @@ async def test_share_replaces_the_limit_and_the_listing_is_still_compared(
 
 @pytest.mark.parametrize(("share", "days"), [("1/30", 30), ("5%", 20), ("0.25 %", 400), ("100%", 1)])
 def test_each_file_has_one_turn_in_the_days_of_a_share(share, days):
-    fraction, start = BackupSettings(check_share=share).daily_share(), 20_000
+    fraction = BackupSettings(check_share=share).daily_share()
+    start = 20_000
     turns = [at for day in range(start, start + days) for at in shares_since(None, day * DAY, fraction)]
     assert sorted(turns) == [*range(256)]
 

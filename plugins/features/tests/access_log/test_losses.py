@@ -111,7 +111,8 @@ def files(folder: Path, *, file_bytes: int = 10_000, max_bytes: int = 100_000) -
 
 
 def test_lines_of_several_processes_are_in_order_of_time(tmp_path: Path) -> None:
-    one, two = files(tmp_path), files(tmp_path)
+    one = files(tmp_path)
+    two = files(tmp_path)
     one.append([Line(3, "a", "third"), Line(1, "a", "first")], TARGETS, 5)
     two.append([Line(2, "b", "second")], TARGETS, 5)
     (path,) = one.full(7, all=True)
@@ -149,7 +150,8 @@ def test_files_never_exceed_their_maximum_size(tmp_path: Path) -> None:
 
 
 def test_processes_lose_no_line_while_files_are_delivered(tmp_path: Path) -> None:
-    logs, delivered = [files(tmp_path, file_bytes=500, max_bytes=10**9) for _ in range(4)], list[str]()
+    logs = [files(tmp_path, file_bytes=500, max_bytes=10**9) for _ in range(4)]
+    delivered = list[str]()
 
     def write(number: int) -> None:
         for count in range(200):

@@ -29,7 +29,8 @@ def test_refused_lines_reserve_half_of_the_backlog_until_they_are_written(tmp_pa
     files = LogFiles(tmp_path, file_bytes=100 * BLOCK, max_bytes=8 * BLOCK)
     refused = RefusedLogs(files)
     add(refused, "owner", 1)
-    lines, targets = [Line(2, "a", "x" * 3 * BLOCK)], {"a": {}}
+    lines = [Line(2, "a", "x" * 3 * BLOCK)]
+    targets = {"a": {}}
     assert [files.append(lines, targets, 2) for _ in range(2)] == [False, True]
     refused.remove(refused.by_target()["owner"][0])
     assert files.append(lines, targets, 2) is False

@@ -69,7 +69,8 @@ def read(services: Any, reports: Any) -> Any:
 
 async def test_export_has_objects_by_age_and_filter(services, store, bucket, configure, read) -> None:
     """Wire trap 141"""
-    start, tagged = store.now, ObjectProperties(owner=bucket.owner, tags=b"team=a&x=y")
+    start = store.now
+    tagged = ObjectProperties(owner=bucket.owner, tags=b"team=a&x=y")
     await store.put(bucket, "photos/old", blob=store.new_blob(), size=3 * MB, properties=tagged)
     store.now = start + 100 * DAY
     await store.put(bucket, "photos/new", blob=store.new_blob(), size=MB // 2)
@@ -138,7 +139,8 @@ async def test_refused_exports_are_one_problem_until_corrected(
 ) -> None:
     monkeypatch.setattr(daily_schedule, "FAILING_POLL_INTERVAL", 0.01)
     await configure(**{f"id-{n}": element(f"id-{n}", "", "missing") for n in range(5)})
-    failing, task = FailingWork.of(services), asyncio.create_task(AnalyticsSchedule(services).run())
+    failing = FailingWork.of(services)
+    task = asyncio.create_task(AnalyticsSchedule(services).run())
     try:
         async with asyncio.timeout(PATIENCE):
             problems = await async_wait_for(failing.problems)

@@ -67,7 +67,8 @@ def rows_of(read):
 
     async def rows_of(report) -> list[dict[str, str]]:
         manifest = json.loads(await read(report.manifest))
-        columns, rows = manifest["fileSchema"].split(", "), []
+        columns = manifest["fileSchema"].split(", ")
+        rows = []
         for file in manifest["files"]:
             content = await read(file["key"])
             assert (len(content), hashlib.md5(content).hexdigest()) == (file["size"], file["MD5checksum"])

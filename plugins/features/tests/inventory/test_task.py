@@ -142,7 +142,8 @@ async def test_failed_report_is_tried_again_and_logged_once(
 
 async def test_refused_report_is_a_problem_until_its_destination_exists(services, store, configure, reports):
     await configure(configuration())
-    schedule, failing = InventorySchedule(services), FailingWork.of(services)
+    schedule = InventorySchedule(services)
+    failing = FailingWork.of(services)
     await schedule.round()
     await store.apply(DeleteBucket, bucket=reports.id)
     store.now = MIDNIGHT

@@ -100,11 +100,10 @@ def test_filter_needs_the_prefix_all_tags_and_strict_sizes(rule, fits):
 def test_earliest_expiration_wins_and_comes_before_a_transition():
     """Wire trap 69"""
     move = Transition("STANDARD_IA", days=1)
-    late, soon = (
-        ParsedLifecycleRule("late", days=9, transitions=(move,)),
-        ParsedLifecycleRule("soon", days=3, prefix="a"),
-    )
-    rules, version = Rules([late, soon]), Version("ab", size=KIB * KIB)
+    late = ParsedLifecycleRule("late", days=9, transitions=(move,))
+    soon = ParsedLifecycleRule("soon", days=3, prefix="a")
+    rules = Rules([late, soon])
+    version = Version("ab", size=KIB * KIB)
     expiration = rules.expiration(version)
     assert expiration is not None
     assert expiration.rule.id == "soon"

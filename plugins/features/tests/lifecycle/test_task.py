@@ -146,7 +146,8 @@ async def test_object_overwritten_after_the_check_is_kept(services, store, bucke
     await store.put(bucket, "a")
     await store.put(bucket, "b")
     store.now += 3 * DAY
-    delete, overwritten = services.objects.remove, []
+    delete = services.objects.remove
+    overwritten = []
 
     async def overtaken(of, command):
         if command.key == "a":
@@ -203,7 +204,8 @@ async def test_storage_class_changes_and_nothing_else(services, store, bucket, p
     properties = ObjectProperties(owner=OWNER, attributes=attributes, tags=b"a=b")
     await store.put(bucket, "large", size=128 * 1024, properties=properties)
     await store.put(bucket, "small", size=10)
-    large, small = await store.object(bucket, "large"), await store.object(bucket, "small")
+    large = await store.object(bucket, "large")
+    small = await store.object(bucket, "small")
     store.now += 32 * DAY
     await Lifecycle().round(services)
     assert await store.object(bucket, "small") == small

@@ -226,8 +226,10 @@ async def test_year_of_versions_agrees_with_a_plain_model(
     store, bucket, put_rule, set_versioning, versions, walk
 ):
     """Random rules, writes and deletes. Versioning is suspended sometimes."""
-    chance, model = random.Random(3), {key: list[Version]() for key in "abc"}
-    suspended, rule = False, dict[str, int | None]()
+    chance = random.Random(3)
+    model = {key: list[Version]() for key in "abc"}
+    suspended = False
+    rule = dict[str, int | None]()
     store.now = START // DAY * DAY
     for day in range(START // DAY + 1, START // DAY + 366):
         if not day % 20 or not rule:
@@ -238,7 +240,9 @@ async def test_year_of_versions_agrees_with_a_plain_model(
             await put_rule(**rule)
         await walk(1)
         for kept in model.values():
-            left, older, expired = [], 0, False
+            left = []
+            older = 0
+            expired = False
             for number, version in enumerate(kept):
                 if number:
                     gone = older >= (rule["newest"] or 0) and day > version.replaced + rule["old_days"]
@@ -256,6 +260,7 @@ async def test_year_of_versions_agrees_with_a_plain_model(
                 put(kept, Version(True, day, suspended))
         assert await versions() == [(key, one.marker) for key, kept in model.items() for one in kept], day
         for _ in range(chance.randint(0, 3)):
-            key, marker = chance.choice("abc"), chance.random() < 0.3
+            key = chance.choice("abc")
+            marker = chance.random() < 0.3
             await (store.delete(bucket, key) if marker else store.put(bucket, key))
             put(model[key], Version(marker, day, suspended))

@@ -18,7 +18,8 @@ from botocore.model import ServiceModel
 
 pytestmark = pytest.mark.anyio
 
-JOBS, OTHER = "arn:bleepstore:sqs::jobs:webhook", "arn:aws:sns:us-east-1:000000000000:other"
+JOBS = "arn:bleepstore:sqs::jobs:webhook"
+OTHER = "arn:aws:sns:us-east-1:000000000000:other"
 
 
 class RecordingTargets(Targets):

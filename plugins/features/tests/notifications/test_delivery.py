@@ -102,7 +102,9 @@ async def test_messages_about_one_key_are_in_order_and_other_keys_do_not_wait(
 
 async def test_number_of_messages_at_the_same_time_is_limited(services, store, target, recorder, make_bucket):
     bucket = await make_bucket()
-    running, most, full = 0, 0, asyncio.Event()
+    running = 0
+    most = 0
+    full = asyncio.Event()
 
     async def answer() -> None:
         nonlocal running, most
@@ -258,7 +260,8 @@ async def test_long_outage_of_a_webhook_loses_no_event(
 ):
     """Each message fails more often than a skipped one. With the real pauses, that takes hours."""
     options = WebhookSettings(url=SecretUrl(f"http://{consumer.address}/"))
-    bucket, keys = await make_bucket(), ["a", "b", "c"]
+    bucket = await make_bucket()
+    keys = ["a", "b", "c"]
     failures = 2 * len(keys) * delivery.SUSPECT_FAILURES
     async with delivering(services, replace(target, spec=WEBHOOK, options=options)):
         await store.put(bucket, "before")
@@ -290,7 +293,9 @@ async def test_stop_with_waiting_messages_about_one_key_raises_nothing(
 async def test_full_disk_neither_stops_nor_repeats_deliveries(
     services, store, target, recorder, make_bucket, monkeypatch, caplog
 ):
-    bucket, batches, refused = await make_bucket(), [], []
+    bucket = await make_bucket()
+    batches = []
+    refused = []
 
     class Sink(EventSink):
         name = "plugin"

@@ -101,7 +101,8 @@ class Subscriber(Consumer):
         self.messages.append(self.delivered(message.data, message.header))
 
     async def receive(self) -> Collection[Delivered]:
-        messages, self.messages = self.messages, []
+        messages = self.messages
+        self.messages = []
         return messages
 
 

@@ -19,7 +19,9 @@ def store_key(request, tmp_path, monkeypatch):
     """``store_key(ACCESS_KEY)`` replaces the credentials that botocore finds."""
     for name in [name for name in os.environ if name.startswith("AWS_")]:
         monkeypatch.delenv(name)
-    file, config, output = tmp_path / "credentials", tmp_path / "config", tmp_path / "keys.json"
+    file = tmp_path / "credentials"
+    config = tmp_path / "config"
+    output = tmp_path / "keys.json"
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(file))
     monkeypatch.setenv("AWS_CONFIG_FILE", str(config))
@@ -35,7 +37,8 @@ def store_key(request, tmp_path, monkeypatch):
 
 
 async def test_missing_and_replaced_keys_are_read_again(store_key):
-    valid, accepted = "FIRST", []
+    valid = "FIRST"
+    accepted = []
 
     def answer(request):
         key = re.search(r"Credential=(\w+)/", request.headers["authorization"])[1]

@@ -137,7 +137,8 @@ async def test_accounts_lose_no_event_and_keep_their_order_through_restarts(
         read = store.engine.later_events
         monkeypatch.setattr(store.engine, "events", lambda sink, limit: read(sink, 0, limit))
         monkeypatch.setattr(store.engine, "later_events", partial(MetadataEngine.later_events, store.engine))
-    chance, written = random.Random(37), {}
+    chance = random.Random(37)
+    written = {}
     buckets = [await make_bucket(name, owner=name) for name in ("slow", "fast", "other")]
     recorder.answer = lambda message: asyncio.sleep(
         chance.random() * (0.01 if message.bucket == "slow" else 0)
@@ -145,7 +146,8 @@ async def test_accounts_lose_no_event_and_keep_their_order_through_restarts(
     for _ in range(4):
         async with delivering(services, target):
             for _ in range(40):
-                bucket, key = chance.choice(buckets), chance.choice("abc")
+                bucket = chance.choice(buckets)
+                key = chance.choice("abc")
                 written.setdefault((bucket.name, key), []).append((await store.put(bucket, key)).seq)
     async with delivering(services, target):
         await wait_for_empty_backlog(services)
@@ -161,7 +163,8 @@ async def test_accounts_lose_no_event_and_keep_their_order_through_restarts(
 async def test_account_within_its_share_keeps_its_old_events(
     services, store, target, recorder, make_bucket, monkeypatch, case, kept
 ):
-    apply, works = store.engine.apply, asyncio.Event()
+    apply = store.engine.apply
+    works = asyncio.Event()
 
     async def apply_at_lower_level(command: Any) -> Any:
         if isinstance(command, DropEvents):

@@ -109,7 +109,8 @@ async def test_message_is_repeated_only_if_the_target_closes_a_used_connection()
 
 
 async def test_interim_status_does_not_accept_the_message():
-    hints, busy = b"HTTP/1.1 103 Early Hints\r\n\r\n", b"HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n"
+    hints = b"HTTP/1.1 103 Early Hints\r\n\r\n"
+    busy = b"HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n"
     async with scripted(hints + busy, hints + ACCEPTED) as (webhook, _):
         with pytest.raises(ConnectionError, match="HTTP 503 Busy"):
             await webhook.deliver(MESSAGE)
@@ -202,7 +203,8 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
 async def test_replaced_ca_file_is_read_after_a_failure(consumer, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
-    old, new = Authority.issue(tmp_path / "old"), Authority.issue(tmp_path / "new")
+    old = Authority.issue(tmp_path / "old")
+    new = Authority.issue(tmp_path / "new")
     webhook = Webhook(WebhookSettings(url=use_tls(consumer, new), ca_file=old.ca))
     with pytest.raises(ssl.SSLError):
         await webhook.deliver(MESSAGE)
@@ -226,7 +228,8 @@ async def test_authority_without_key_usage_is_explained(consumer, tmp_path, monk
 async def test_refused_client_certificate_is_read_again(consumer, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
-    old, new = Authority.issue(tmp_path / "old"), Authority.issue(tmp_path / "new")
+    old = Authority.issue(tmp_path / "old")
+    new = Authority.issue(tmp_path / "new")
     files = {"client_certificate": old.certificate, "client_key": old.key}
     webhook = Webhook(WebhookSettings(url=use_tls(consumer, old), ca_file=old.ca, **files))
     context = consumer.server.socket.context

@@ -69,7 +69,8 @@ class Receiver(Broker):
                 continue  # the client has closed it
 
     async def receive(self) -> Collection[Delivered]:
-        messages, self.messages = self.messages, []
+        messages = self.messages
+        self.messages = []
         return messages
 
     async def stop(self) -> None:

@@ -125,7 +125,8 @@ def test_test_command_uses_the_connection_of_the_events(server, consumer):
 
 @pytest.mark.full
 def test_changes_of_annotations_are_delivered(server, consumer):
-    client, note = server.s3, {"Bucket": "photos", "Key": "cat", "AnnotationName": "label"}
+    client = server.s3
+    note = {"Bucket": "photos", "Key": "cat", "AnnotationName": "label"}
     client.create_bucket(Bucket="photos")
     rule = {"QueueArn": "arn:bleepstore:sqs::jobs:webhook", "Events": ["s3:ObjectAnnotation:*"]}
     client.put_bucket_notification_configuration(

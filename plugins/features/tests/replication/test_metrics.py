@@ -19,8 +19,11 @@ class SlowEngine:
     """Reading a queue takes one second of its clock. The number of reads is reported as ``pending``."""
 
     def __init__(self, buckets=1):
-        self.replication, self.buckets = self, buckets
-        self.now, self.reads, self.fault = 0.0, 0, None
+        self.replication = self
+        self.buckets = buckets
+        self.now = 0.0
+        self.reads = 0
+        self.fault = None
         self.may_answer = asyncio.Event()
         self.may_answer.set()
         self.counts = ReplicationCounts(SimpleNamespace(metadata=self, clock=lambda: 0), lambda: self.now)
@@ -36,7 +39,8 @@ class SlowEngine:
         await self.may_answer.wait()
         if self.fault:
             raise self.fault
-        self.now, self.reads = self.now + 1, self.reads + 1
+        self.now = self.now + 1
+        self.reads = self.reads + 1
         return [Backlog("backup", "all", self.reads, 0, 0, "", None, "")]
 
     async def pending(self):
@@ -67,7 +71,8 @@ async def test_request_gets_the_previous_count_while_a_slow_one_continues(monkey
 async def test_old_count_is_dropped_while_the_metadata_is_unavailable():
     engine = SlowEngine()
     await engine.pending()
-    engine.now, engine.fault = engine.now + MAX_KEEP, MetadataUnavailable("stopped")
+    engine.now = engine.now + MAX_KEEP
+    engine.fault = MetadataUnavailable("stopped")
     assert await engine.pending() == []
 
 

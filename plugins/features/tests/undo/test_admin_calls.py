@@ -53,10 +53,8 @@ class Client:
         return reply.text
 
     async def iam(self, action: str, **values: str) -> str:
-        url, content = (
-            "http://localhost:9000/",
-            urlencode({"Action": action, "Version": "2010-05-08", **values}),
-        )
+        url = "http://localhost:9000/"
+        content = urlencode({"Action": action, "Version": "2010-05-08", **values})
         request = AWSRequest("POST", url, {"content-type": "application/x-www-form-urlencoded"}, content)
         SigV4Auth(FIRST, "iam", "us-east-1").add_auth(request)
         reply = await self.http.post(url, headers=dict(request.headers), content=content)

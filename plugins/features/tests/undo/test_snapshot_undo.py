@@ -20,14 +20,17 @@ from bleepstore_features.undo.undo import Changes, Stopped
 from tests.support.runs.chance import rounds
 
 pytestmark = pytest.mark.anyio
-ENABLED, SUSPENDED = b"Enabled", b"Suspended"
+ENABLED = b"Enabled"
+SUSPENDED = b"Suspended"
 
 
 class Scene:
     """One bucket, and the steps of an undo as the admin call makes them."""
 
     def __init__(self, services, store, bucket):
-        self.services, self.store, self.bucket = services, store, bucket
+        self.services = services
+        self.store = store
+        self.bucket = bucket
         self.reads = store.engine.copy_reads
 
     async def put(self, *keys, **values):
@@ -57,7 +60,8 @@ class Scene:
 
     async def contents(self, snapshot=None):
         """All that an undo restores, by key."""
-        bucket, contents = self.bucket if snapshot is None else snapshot.bucket, {}
+        bucket = self.bucket if snapshot is None else snapshot.bucket
+        contents = {}
         for entry in (await self.store.listing(bucket)).entries:
             record = await self.store.object(bucket, entry.key)
             notes = [(note.name, note.etag) for note in await self.store.engine.annotation_reads.page(record)]
@@ -74,7 +78,8 @@ class Scene:
         async def may(change):
             return True
 
-        undo, kept = SnapshotUndo(self.services, self.bucket, snapshot, prefix, may, None), None
+        undo = SnapshotUndo(self.services, self.bucket, snapshot, prefix, may, None)
+        kept = None
         planned = await undo.plan()
         if await self.store.engine.bucket_document(self.bucket.id, VERSIONING) != ENABLED:
             kept = await self.reads.snapshot(self.bucket, await undo.take_snapshot())
@@ -96,7 +101,8 @@ async def test_undo_restores_objects_and_their_properties_and_can_be_undone(scen
     await scene.put("same", "replaced", "deleted", "tags", "acl", "class", "note", "new-note")
     await store.new_multipart(bucket, "parts", {"p1": 10, "p2": 20})
     await scene.annotate("note")
-    monday, before = await scene.snapshot(), await scene.contents()
+    monday = await scene.snapshot()
+    before = await scene.contents()
     await scene.put("replaced", "new", "parts")
     await store.delete(bucket, "deleted")
     for name, body in (("tags", b"a=b"), ("acl", b'[1,"other",[]]'), ("class", b"STANDARD_IA")):
@@ -187,7 +193,8 @@ async def test_undo_stops_before_a_null_version_that_became_an_older_one_after_t
 
 async def test_unfinished_or_foreign_snapshot_is_not_compared(scene, store, bucket):
     await scene.put("a")
-    other, monday = await store.make_bucket("other"), await scene.snapshot()
+    other = await store.make_bucket("other")
+    monday = await scene.snapshot()
     target = await store.apply(BeginCopy, source=bucket.id, is_fork=False, name="tuesday")
     assert await scene.reads.differences(bucket.id, target, prefix="", after="") is None
     assert await scene.reads.differences(other.id, monday.bucket.id, prefix="", after="") is None
@@ -208,7 +215,8 @@ async def test_undo_stops_and_deletes_nothing_if_its_snapshot_is_removed(scene, 
 
 async def test_page_is_discarded_if_the_snapshot_is_removed_while_it_is_read(scene, monkeypatch):
     await scene.put("a")
-    monday, is_ready = await scene.snapshot(), copy_differences.is_ready
+    monday = await scene.snapshot()
+    is_ready = copy_differences.is_ready
     await scene.drop(monday)
     first = [True]
     monkeypatch.setattr(copy_differences, "is_ready", lambda *ids: first.pop() if first else is_ready(*ids))
@@ -248,7 +256,8 @@ async def test_full_bucket_is_restored_because_changes_that_free_space_come_firs
     await scene.put("a", "b", size=5000)
     await scene.put("y", size=10)
     await scene.set_quota(size=10**6)
-    monday, needed = await scene.snapshot(), (await store.engine.usage(OWNER, bucket.id)).counted_bytes
+    monday = await scene.snapshot()
+    needed = (await store.engine.usage(OWNER, bucket.id)).counted_bytes
     await store.delete(bucket, "a")
     await scene.put("b", size=10)
     await scene.put("y", "z", size=5000)
@@ -279,7 +288,8 @@ async def test_locked_version_stays_and_the_undo_adds_versions_with_events(servi
 
 
 async def test_second_snapshot_of_an_undo_in_one_second_gets_another_name(scene, services, store):
-    monday, now = await scene.snapshot(), store.now
+    monday = await scene.snapshot()
+    now = store.now
     scene.services = replace(services, clock=lambda: now)
     first, second = [(await scene.begin(monday))[2].origin for _ in range(2)]
     assert first.name.startswith("before-undo-")
@@ -287,17 +297,20 @@ async def test_second_snapshot_of_an_undo_in_one_second_gets_another_name(scene,
 
 
 async def test_deletion_is_refused_if_the_named_snapshot_is_of_another_bucket(scene, store):
-    other, monday = await store.make_bucket("other"), await scene.snapshot()
+    other = await store.make_bucket("other")
+    monday = await scene.snapshot()
     with refused(Reason.BUCKET_STATE):
         await store.delete(other, "a", kept_in=monday.bucket.id)
 
 
 @pytest.mark.parametrize("seed", range(rounds(4, 100)))
 async def test_undo_after_random_writes_gives_the_snapshot_and_the_planned_usage(scene, store, bucket, seed):
-    chance, snapshots = random.Random(seed), []
+    chance = random.Random(seed)
+    snapshots = []
     await scene.set_quota(size=10**9)
     for step in range(60):
-        key, kind = chance.choice("abcde"), chance.randrange(8)
+        key = chance.choice("abcde")
+        kind = chance.randrange(8)
         if step % 15 == 5:
             snapshots.append(await scene.snapshot(f"s{step}"))
         elif kind == 0 and seed % 4:

@@ -75,7 +75,8 @@ def contents_at(store, bucket):
     """The ETag of each object at a time, from pages; common prefixes have ``None``."""
 
     async def contents_at(time, *, prefix="", delimiter="", limit=1000) -> dict[str, str | None]:
-        found, after = {}, ""
+        found = {}
+        after = ""
         while after is not None:
             page = await store.engine.objects_at(
                 bucket.id, time, prefix=prefix, delimiter=delimiter, after=after, limit=limit
@@ -118,7 +119,9 @@ async def test_every_moment_can_be_listed_and_brought_back(
     now: dict[str, str] = {}
     moments = [(store.now, now)]
     for _ in range(120):
-        now, key, action = dict(now), chance.choice(keys), chance.random()
+        now = dict(now)
+        key = chance.choice(keys)
+        action = chance.random()
         if action < 0.6:
             now[key] = (await store.put(bucket, key)).etag
         elif action < 0.95:
@@ -198,7 +201,8 @@ async def test_write_between_read_and_command_wins(store, services, bucket, undo
     await store.put(bucket, "made")
     await store.delete(bucket, "deleted")
 
-    one, etags = undo(time), {}
+    one = undo(time)
+    etags = {}
     await one.plan()
     change = one._change
 

@@ -48,7 +48,8 @@ class Node:
     ) -> None:
         self.id = id
         self.root = root
-        self.replicas, self.sync = replicas, sync
+        self.replicas = replicas
+        self.sync = sync
         self.tls = TlsSettings() if tls is None else TlsSettings(certificate=tls.certificate, key=tls.key)
         self.membership = Membership(Member(id, "127.0.0.1:0"))
         self.disk = LocalBackend(root, durable=False, token=id)
@@ -205,7 +206,8 @@ class Rounds:
     """The repair of the nodes of a cluster."""
 
     def __init__(self, cluster: Cluster, store) -> None:
-        self._cluster, self._store = cluster, store
+        self._cluster = cluster
+        self._store = store
         self.schedules: dict[str, RepairSchedule] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
 

@@ -8,7 +8,8 @@ pytestmark = pytest.mark.anyio
 
 @pytest.mark.parametrize("name", ["../in-flight?00", "../../kept00", "damaged"])
 async def test_invalid_name_reaches_no_file_and_no_node(cluster, tmp_path, monkeypatch, name):
-    files, kept = cluster["a"].files, tmp_path / "kept00"
+    files = cluster["a"].files
+    kept = tmp_path / "kept00"
     kept.touch()
     files.copies.marks.enter("0" * 32)  # creates the folder
     for method in ("call", "ask"):

@@ -99,7 +99,9 @@ async def test_hanging_node_is_replaced_in_a_write_after_it_left_service(cluster
     monkeypatch.setattr(client, "PROGRESS_TIMEOUT", 3600)
     monkeypatch.setattr(client, "LOOK_INTERVAL", 0.05)
     monkeypatch.setattr(client, "LEFT_TIMEOUT", 0.05)
-    silent, asked, gone = cluster["b"], asyncio.Event(), asyncio.Event()
+    silent = cluster["b"]
+    asked = asyncio.Event()
+    gone = asyncio.Event()
 
     async def take(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         asked.set()

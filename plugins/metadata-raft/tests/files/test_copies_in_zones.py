@@ -58,7 +58,8 @@ async def test_write_stays_in_one_zone_only_after_the_others_have_left_service(c
 
 
 async def test_writes_through_the_smallest_node_end_on_their_holders_only(cluster, put, store):
-    placement, node = await arrange(cluster, "    ", (1, 2, 2, 3)), cluster["a"]
+    placement = await arrange(cluster, "    ", (1, 2, 2, 3))
+    node = cluster["a"]
     node.routes |= MemberRequests(RepairSchedule(node.files, store.engine), store.engine, node.root).routes
     assert [node.files.new_name(name) for name in NAMES] == NAMES
     blobs = [await put(node, b"data", name=name) for name in NAMES[:24]]

@@ -31,7 +31,8 @@ def move_to_new_disk(node: Node) -> Path:
 
 
 async def test_node_has_the_space_of_its_best_disk_and_keeps_that_of_the_metadata(cluster, monkeypatch):
-    node, gib = cluster["a"], 1024**3
+    node = cluster["a"]
+    gib = 1024**3
     move_to_new_disk(node)
     first = DiskStatus(path="first", size=gib, free=gib // 8, file_system=node.root.stat().st_dev)
 
@@ -68,7 +69,8 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
 async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, store, monkeypatch):
     await fill(6)
     disk = move_to_new_disk(node := cluster["a"])
-    away, missing_disks = disk.rename(disk.with_name("away")), node.files.missing_disks
+    away = disk.rename(disk.with_name("away"))
+    missing_disks = node.files.missing_disks
 
     async def return_and_look():
         away.rename(disk)
@@ -131,7 +133,8 @@ async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_unknown(cluste
     for path in target.glob("blobs/*/*"):
         (moved := source / path.relative_to(target)).parent.mkdir(exist_ok=True)
         path.rename(moved)
-    names, disks = names_in(source), read_list(node.root)
+    names = names_in(source)
+    disks = read_list(node.root)
     disks[drained] = replace(disks[drained], state="draining")
     write_list(node.root, disks)
     repair = Repair(node.files, store.engine)

@@ -46,7 +46,8 @@ async def wait_until_stalled(rounds):
 @pytest.mark.ci
 async def test_empty_node_waits_until_it_has_all_files(cluster, fill, rounds, monkeypatch):
     await fill()
-    names, released = empty(node := cluster["a"]), asyncio.Event()
+    names = empty(node := cluster["a"])
+    released = asyncio.Event()
     stage = node.disk.stage
 
     async def slow_stage(*arguments, **options):
@@ -64,7 +65,8 @@ async def test_empty_node_waits_until_it_has_all_files(cluster, fill, rounds, mo
 
 async def test_only_a_node_that_began_empty_waits_for_the_others(cluster, fill, rounds, monkeypatch):
     await fill(24)
-    names, released = empty(cluster["a"]), asyncio.Event()
+    names = empty(cluster["a"])
+    released = asyncio.Event()
     lost = min(set(cluster["b"].names()) - set(names))
     next((cluster["b"].root / "blobs").glob(f"*/{lost}")).unlink()
     stage = cluster["b"].disk.stage

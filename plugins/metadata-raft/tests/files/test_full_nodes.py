@@ -20,7 +20,8 @@ from tests.support.waiting import async_wait_for
 from .conftest import Cluster, Node, at_home
 
 pytestmark = pytest.mark.anyio
-MIB, GIB = 1024**2, 1024**3
+MIB = 1024**2
+GIB = 1024**3
 NAMES = [f"{ending:032x}" for ending in range(256)]
 
 
@@ -151,7 +152,8 @@ async def test_write_is_out_of_space_only_while_too_few_nodes_have_space(cluster
 @pytest.mark.parametrize("space", [0, 2 * MIB], ids=["from the start", "in the middle"])
 @pytest.mark.parametrize("ids", ["ab", "bc", "abc"])
 async def test_write_uses_the_emergency_space_before_it_is_refused(cluster, put, read, ids, space):
-    data, names = random_bytes(4 * MIB), held_by(cluster, "a", "b")
+    data = random_bytes(4 * MIB)
+    names = held_by(cluster, "a", "b")
     with full(cluster, ids, space=space, last=6 * MIB):
         blob = await put(cluster["a"], data, name=names[0], pieces=8)
         assert len(cluster.having(blob)) == 2
@@ -171,7 +173,8 @@ async def test_emergency_space_stays_free_while_other_nodes_have_space(cluster, 
 
 
 def test_mark_of_a_running_write_never_seems_dead(tmp_path, monkeypatch):
-    writing, cleaning = WriteMarks(tmp_path / "writing"), WriteMarks(tmp_path / "writing")
+    writing = WriteMarks(tmp_path / "writing")
+    cleaning = WriteMarks(tmp_path / "writing")
     flock = fcntl.flock
 
     def look_before_locking(file, operation):
@@ -186,7 +189,8 @@ def test_mark_of_a_running_write_never_seems_dead(tmp_path, monkeypatch):
 
 
 async def test_full_holder_moves_one_of_two_copies_in_a_zone_to_its_own_zone(cluster, put, store, rounds):
-    bucket, blobs = await store.make_bucket(), []
+    bucket = await store.make_bucket()
+    blobs = []
     for name in held_by(cluster, "a", "b")[:16]:
         blobs.append(await put(cluster["a"], b"data", name=name))
         await store.put(bucket, name, blob=name, size=4)
@@ -226,7 +230,8 @@ async def test_full_holder_gets_one_file_until_it_has_space(cluster, put, monkey
     if is_earlier_release:
         del cluster["b"].routes["GET", "/room"]
     monkeypatch.setattr(peer_space, "RETRY", 3600)
-    requests, names = count_requests(cluster["b"]), iter(held_by(cluster, "a", "b"))
+    requests = count_requests(cluster["b"])
+    names = iter(held_by(cluster, "a", "b"))
     with full(cluster, "b"):
         for _ in range(6):
             assert cluster.having(await put(cluster["a"], b"data", name=next(names))) == {"a", "c"}

@@ -37,7 +37,8 @@ def signed_frames(frames: Frames, data: bytes) -> bytes:
 @each_algorithm
 @given(st.lists(st.binary(max_size=40), max_size=5), st.integers(1, 50))
 def test_body_is_unchanged_however_frames_are_split(algorithm, pieces, step):
-    sending, opening = Frames(KEY, algorithm), Frames(KEY, algorithm)
+    sending = Frames(KEY, algorithm)
+    opening = Frames(KEY, algorithm)
     sent = b"".join(signed_frames(sending, piece) for piece in pieces) + sending.end()
     received = [piece for at in range(0, len(sent), step) for piece in opening.open(sent[at : at + step])]
     assert b"".join(received) == b"".join(pieces)
@@ -67,7 +68,8 @@ def test_changed_body_is_refused_before_any_byte_is_returned(algorithm, random: 
         case 4:  # the end is missing
             body = b"".join(frames)
             frames = [body[: random.randrange(len(body))]]
-    opening, received = Frames(KEY, algorithm), b""
+    opening = Frames(KEY, algorithm)
+    received = b""
     try:
         for piece in opening.open(b"".join(frames)):
             received += piece
@@ -172,7 +174,8 @@ async def test_invalid_blob_names_are_refused(cluster, name):
 
 @pytest.mark.anyio
 async def test_closed_client_keeps_no_connection(cluster):
-    client, other = cluster["a"].files.client, cluster["b"].membership.me
+    client = cluster["a"].files.client
+    other = cluster["b"].membership.me
     for kept in (1, 0):
         await client.ask(other, "GET", "/in-flight")
         assert sum(map(len, client._idle.values())) == kept
@@ -200,7 +203,9 @@ async def test_concurrent_transfers_do_not_mix_in_the_shared_read_buffer(tmp_pat
 
 @pytest.mark.anyio
 async def test_nodes_with_tls_refuse_plain_connections_and_unknown_certificates(tmp_path, put, read):
-    cluster, one, another = Cluster(tmp_path), tmp_path / "one", tmp_path / "another"
+    cluster = Cluster(tmp_path)
+    one = tmp_path / "one"
+    another = tmp_path / "another"
     one.mkdir()
     another.mkdir()
     await cluster.add("a", "b", tls=Authority.issue(one))

@@ -53,7 +53,8 @@ def test_slices_follow_the_weights_within_the_limits(weights, zones, replicas, e
 @given(SITES, st.integers(1, 4))
 def test_any_sites_get_their_quotas_and_even_zones(sites, replicas):
     sites = {**sites, "other": Site(4)}
-    placement, zones = Placement(list(sites), replicas, (), sites), {id: zone_of(id, sites) for id in sites}
+    placement = Placement(list(sites), replicas, (), sites)
+    zones = {id: zone_of(id, sites) for id in sites}
     reverse = Placement(list(sites)[::-1], replicas, (), sites)
     for name in NAMES:
         assert placement.order(name) == reverse.order(name)
@@ -66,13 +67,15 @@ def test_any_sites_get_their_quotas_and_even_zones(sites, replicas):
 
 
 def test_drained_member_is_last_and_holders_are_those_after_its_removal():
-    drained, removed = place([1, 2, 2, 3], "aabc", draining={"n3"}), place([1, 2, 2], "aab")
+    drained = place([1, 2, 2, 3], "aabc", draining={"n3"})
+    removed = place([1, 2, 2], "aab")
     assert all(drained.order(name) == (*removed.order(name), "n3") for name in NAMES)
 
 
 @pytest.mark.parametrize("weights", [[1, 2, 2, 3, 2], [1, 2, 3, 3], [1, 2, 2]])
 def test_change_moves_little_more_than_the_minimum(weights):
-    before, after = place([1, 2, 2, 3]), place(weights)
+    before = place([1, 2, 2, 3])
+    after = place(weights)
     moved = sum(len({*after.holders(name)} - {*before.holders(name)}) for name in NAMES)
     assert moved <= 1.6 * sum(
         max(0, new - old) for old, new in zip(sizes(before, 5), sizes(after, 5), strict=True)

@@ -23,7 +23,8 @@ class Memory(Broker):
         """Changes with each start. 0: it does not run."""
 
     async def receive(self) -> Collection[Delivered]:
-        messages, self.messages = self.messages, []
+        messages = self.messages
+        self.messages = []
         return messages
 
     async def stop(self) -> None:
@@ -151,7 +152,8 @@ class ShowsPassword(Target):
     ids=lambda value: getattr(value, "__name__", None),
 )
 async def test_kit_finds_mistake(target: type[Target], test: str) -> None:
-    broker, kit = Memory(), Kit()
+    broker = Memory()
+    kit = Kit()
     kit.secrets = ("geheim",)  # type: ignore[misc]
     fixtures: dict[str, Any] = {"broker": broker, "target": target(broker)}
     if test in (

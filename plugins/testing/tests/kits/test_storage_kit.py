@@ -53,7 +53,8 @@ class AnotherByte(MemoryBackend):
     ],
 )
 async def test_a_wrong_span_is_named_and_not_printed(kind, length, said):
-    storage, data = await started(kind), random_bytes(MIB)
+    storage = await started(kind)
+    data = random_bytes(MIB)
     blob = await Kit().put(storage, data)
     with pytest.raises(AssertionError) as caught:
         await SPAN(Kit(), storage, (blob, data), 5, length)
@@ -120,14 +121,17 @@ class ChecksAtTheEnd(MemoryBackend):
     ],
 )
 async def test_backend_that_finds_damage_too_late_does_not_pass_silently(checks_ranges, outcome, said):
-    kit, storage, data = Kit(), await started(ChecksAtTheEnd), random_bytes(SIZE)
+    kit = Kit()
+    storage = await started(ChecksAtTheEnd)
+    data = random_bytes(SIZE)
     kit.checks_ranges = checks_ranges
     with pytest.raises(outcome, match=said):
         await kit.test_damaged_byte_is_not_yielded(storage, (await kit.put(storage, data), data))
 
 
 async def test_kit_without_overrides_skips_what_it_cannot_test():
-    kit, storage = OpaqueStorageKit(), await started()
+    kit = OpaqueStorageKit()
+    storage = await started()
     with pytest.raises(pytest.skip.Exception, match="override damage"):
         await kit.test_damaged_blob_is_not_read(storage, (await kit.put(storage, b"whole"), b"whole"))
     with pytest.raises(pytest.skip.Exception, match="override traces"):

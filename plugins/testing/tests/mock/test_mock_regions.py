@@ -11,7 +11,8 @@ from botocore.exceptions import ClientError
 
 pytestmark = pytest.mark.usefixtures("mock_server")
 
-ILLEGAL, INVALID = "IllegalLocationConstraintException", "InvalidLocationConstraint"
+ILLEGAL = "IllegalLocationConstraintException"
+INVALID = "InvalidLocationConstraint"
 GLOBAL = {None: "", "eu-west-1": "", "EU": "", "xx-new-1": "", "us-east-1": INVALID, "": INVALID}
 ANSWERS = {
     "us-east-1": GLOBAL,

@@ -169,7 +169,8 @@ def test_wrong_uses_name_their_remedy():
 @pytest.mark.parametrize("remove_data", [True, False])
 def test_state_continues_only_if_stop_keeps_it_and_start_does_not_reset(s3, remove_data, reset):
     expected = [] if remove_data or reset else ["photos"]
-    first, second = mock_s3(), mock_s3()
+    first = mock_s3()
+    second = mock_s3()
     first.start()
     add(s3, "photos")
     first.stop(remove_data=remove_data)

@@ -189,7 +189,8 @@ def test_default_compliance_retention_ends_and_legal_hold_stays(server: Server, 
         version = s3.put_object(Bucket=locked, Key="k", **options)["VersionId"]
         return {"Bucket": locked, "Key": "k", "VersionId": version}
 
-    retained, held = put(), put(ObjectLockLegalHoldStatus="ON")
+    retained = put()
+    held = put(ObjectLockLegalHoldStatus="ON")
     age(server, locked, days=9)
     with pytest.raises(ClientError, match="AccessDenied"):
         s3.delete_object(**retained)
@@ -232,7 +233,8 @@ def test_rule_of_30_days_expires_after_31_with_event(server: Server, s3: Any, bu
 
 @pytest.mark.parametrize("time_of_day", [0, 1, 43_200_000, 86_399_999])
 def test_one_more_day_suffices_at_any_time_of_day(time_of_day: int) -> None:
-    rules, day = Rules([ParsedLifecycleRule("", days=30)]), 86_400_000
+    rules = Rules([ParsedLifecycleRule("", days=30)])
+    day = 86_400_000
     now = 20_000 * day + time_of_day
     assert rules.due(Version("k", modified=now - 30 * day), now) is None
     assert rules.due(Version("k", modified=now - 31 * day), now) is not None

@@ -18,7 +18,8 @@ from botocore.exceptions import ClientError, ConnectionClosedError, FlexibleChec
 from tests.support.waiting import PATIENCE, wait_for
 
 MIB = 1024 * 1024
-SMALL, LARGE = random.Random(1).randbytes(300), random.Random(2).randbytes(12 * MIB)
+SMALL = random.Random(1).randbytes(300)
+LARGE = random.Random(2).randbytes(12 * MIB)
 ENCRYPTED = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "one"}
 OBJECTS = {"small": SMALL, "large": LARGE, "encrypted": LARGE[: 2 * MIB]}
 PLACES = [
@@ -136,7 +137,8 @@ def test_stalled_download_continues_after_release(server, s3, key, start, offset
 
 def test_stall_ends_with_removal_or_hang_up(server, s3):
     with server.fail("GetObject", stall=10) as fault:
-        kept, dropped = get(s3, "small")["Body"], get(s3, "small")["Body"]
+        kept = get(s3, "small")["Body"]
+        dropped = get(s3, "small")["Body"]
         fault.wait(2, timeout=PATIENCE)
         dropped.close()
         wait_for(lambda: waiting(server, fault) != 2)
@@ -245,7 +247,8 @@ def test_removal_lifts_the_bandwidth_limit_of_running_requests(server, s3, bucke
 
 @pytest.mark.parametrize("operation", ["CopyObject", "UploadPartCopy", "CompleteMultipartUpload"])
 def test_error_in_body_has_no_effect_and_is_repeated(server, s3, retrying, bucket, operation):
-    target, source = {"Bucket": bucket, "Key": "k"}, {"CopySource": "read/small"}
+    target = {"Bucket": bucket, "Key": "k"}
+    source = {"CopySource": "read/small"}
     upload = {**target, "UploadId": s3.create_multipart_upload(**target)["UploadId"]}
     parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=SMALL)["ETag"]}]
     call = {

@@ -52,7 +52,9 @@ class Bucket:
     """Calls an operation of the client for a new bucket, by default with the key ``k``."""
 
     def __init__(self, server, s3):
-        self.name, self.server, self.s3 = uuid4().hex, server, s3
+        self.name = uuid4().hex
+        self.server = server
+        self.s3 = s3
         server.create_bucket(self.name)
 
     def __getattr__(self, operation):
@@ -145,7 +147,8 @@ def test_faster_tier_with_the_same_days_speeds_up_a_restore(bucket):
 @pytest.mark.full
 def test_copies_and_select_need_a_restored_source(bucket):
     bucket.put()
-    source, upload = f"{bucket.name}/k", bucket.create_multipart_upload("parts")["UploadId"]
+    source = f"{bucket.name}/k"
+    upload = bucket.create_multipart_upload("parts")["UploadId"]
     query = {"Expression": "SELECT * FROM S3Object", "ExpressionType": "SQL"}
     formats = {"InputSerialization": {"CSV": {}}, "OutputSerialization": {"CSV": {}}}
     reads = (
@@ -226,7 +229,8 @@ def test_invalid_request_starts_no_restore(bucket, document, status, code):
 
 def test_second_restore_changes_the_expiry_and_the_copy_expires(bucket):
     bucket.put()
-    events, began = Events(bucket.server, bucket.name), datetime.now(UTC)
+    events = Events(bucket.server, bucket.name)
+    began = datetime.now(UTC)
     bucket.restore(days=3)
     bucket.age(hours=5)
     assert midnight_after(began, 3) <= bucket.expiry() <= midnight_after(datetime.now(UTC), 3)
@@ -288,7 +292,8 @@ def test_listing_has_restore_status_on_request(bucket, s3, operation):
 
 def test_restore_belongs_to_one_version(bucket, s3):
     bucket.versioning("Enabled")
-    old, new = bucket.put(), bucket.put()
+    old = bucket.put()
+    new = bucket.put()
     marker = bucket.delete_object()["VersionId"]
     with refused(404, "NoSuchKey"):
         bucket.restore()
@@ -325,7 +330,9 @@ def test_restore_ends_with_its_version(bucket, server, versioning):
 
 def test_restore_needs_its_own_permission(bucket, server):
     bucket.versioning("Enabled")
-    version, restoring, reading = bucket.put(), {"Days": 1}, {"Bucket": bucket.name, "Key": "k"}
+    version = bucket.put()
+    restoring = {"Days": 1}
+    reading = {"Bucket": bucket.name, "Key": "k"}
 
     def session(action):
         policy = json.dumps({"Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]})

@@ -121,7 +121,8 @@ def test_post_form_is_selected_once(server: Server, s3: Any, bucket: str, select
 
 
 def test_sts_and_iam_fail_only_if_named(server: Server, bucket: str) -> None:
-    sts, iam = client_of(server, "sts"), client_of(server, "iam")
+    sts = client_of(server, "sts")
+    iam = client_of(server, "iam")
     server.fail()
     sts.get_caller_identity()
     with server.fail("GetCallerIdentity", error="Throttling"), server.fail("CreateGroup", when="after"):

@@ -13,14 +13,16 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import wait_for
 
-s3_bucket, s3_events = pytest_plugin.s3_bucket, pytest_plugin.s3_events
+s3_bucket = pytest_plugin.s3_bucket
+s3_events = pytest_plugin.s3_events
 
 ACCOUNT = "123456789012"
 KMS = f"arn:aws:kms:us-east-1:{ACCOUNT}:"
 QUEUE = f"arn:aws:sqs:us-east-1:{ACCOUNT}:uploads"
 TOPIC = f"arn:aws:sns:us-east-1:{ACCOUNT}:deletions"
 FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:thumbnails"
-CREATED, REMOVED = ["s3:ObjectCreated:*"], ["s3:ObjectRemoved:*"]
+CREATED = ["s3:ObjectCreated:*"]
+REMOVED = ["s3:ObjectRemoved:*"]
 OTHER = {"access_key": "other", "secret_key": "other-secret"}
 
 
@@ -74,7 +76,8 @@ def encryption(reply):
 )
 def test_any_kms_key_is_named_and_stays_readable(s3_server, s3, s3_bucket, algorithm, name, arn):
     context = base64.b64encode(b'{"a":"b"}').decode()
-    place, body = {"Bucket": s3_bucket, "Key": "k"}, bytes(100_000)
+    place = {"Bucket": s3_bucket, "Key": "k"}
+    body = bytes(100_000)
     named = {"ServerSideEncryption": algorithm, "SSEKMSKeyId": name}
     reply = s3.put_object(**place, **named, Body=body, SSEKMSEncryptionContext=context, BucketKeyEnabled=True)
     assert (encryption(reply), reply["BucketKeyEnabled"]) == ((algorithm, arn), True)

@@ -22,7 +22,9 @@ from tests.support.wire.sigv4_by_hand import Signer
 
 __all__ = ["bucket"]
 
-FIRST, SECOND, INVENTED = ("test", "test"), ("second", "second-secret"), ("testing", "testing", "testing")
+FIRST = ("test", "test")
+SECOND = ("second", "second-secret")
+INVENTED = ("testing", "testing", "testing")
 YEARS = timedelta(days=3000)
 Connect = Callable[..., Any]
 each_version = pytest.mark.parametrize("version", ["s3v4", "s3"])
@@ -63,7 +65,8 @@ def web(server: Server) -> Iterator[httpx.Client]:
 @pytest.fixture
 def move_clock(monkeypatch: pytest.MonkeyPatch) -> Callable[[timedelta], None]:
     """Freeze the clocks that botocore and the own requests of the server could read, as freezegun does."""
-    now, gmtime = datetime.now(UTC), time.gmtime
+    now = datetime.now(UTC)
+    gmtime = time.gmtime
 
     def move(distance: timedelta) -> None:
         at = now + distance
@@ -181,7 +184,8 @@ def test_request_of_proxy_foreign_host_or_console_needs_real_keys(
 def test_write_from_page_of_another_site_needs_cors_rule(
     connect: Connect, web: httpx.Client, bucket: str, version: str, keys: tuple[str, ...]
 ) -> None:
-    s3, site = connect(keys, signature_version=version), "https://site.example"
+    s3 = connect(keys, signature_version=version)
+    site = "https://site.example"
 
     def statuses(headers: dict[str, str]) -> tuple[int, int]:
         web.headers.update(headers)
@@ -215,7 +219,8 @@ def test_key_of_user_is_checked_also_when_inactive_or_deleted(
     connect: Connect, iam: Any, web: httpx.Client, bucket: str
 ) -> None:
     keys = new_reader(iam, "reader")
-    s3, named = connect(keys), {"UserName": "reader", "AccessKeyId": keys[0]}
+    s3 = connect(keys)
+    named = {"UserName": "reader", "AccessKeyId": keys[0]}
     assert keys_in(s3, bucket) == []
     assert refusal(s3.put_object, Bucket=bucket, Key="k") == (403, "AccessDenied")
     assert "SignatureDoesNotMatch" in send(web, (keys[0], "wrong"), "/").text
@@ -252,7 +257,8 @@ def test_any_clock_is_accepted_for_a_session(
 
 
 def test_admin_api_accepts_any_clock_but_not_through_a_proxy(server: Server, web: httpx.Client) -> None:
-    path, host = "/_bleepstore/v1/rehearsal/faults", {"host": web.base_url.netloc.decode()}
+    path = "/_bleepstore/v1/rehearsal/faults"
+    host = {"host": web.base_url.netloc.decode()}
     headers = Signer(*FIRST).sign("GET", path, host, at=datetime.now(UTC) - YEARS).headers
     assert web.get(path, headers=headers).status_code == 200
     assert "RequestTimeTooSkewed" in web.get(path, headers={**headers, "x-forwarded-for": "192.0.2.1"}).text
@@ -273,8 +279,10 @@ def test_dates_of_retentions_and_sessions_follow_the_clock_of_the_client(
     server: Server, connect: Connect, move_clock: Any, distance: timedelta
 ) -> None:
     move_clock(distance)
-    now, day = datetime.fromtimestamp(int(time.time()), UTC), timedelta(days=1)
-    s3, place = connect(INVENTED), {"Bucket": "locked", "Key": "k"}
+    now = datetime.fromtimestamp(int(time.time()), UTC)
+    day = timedelta(days=1)
+    s3 = connect(INVENTED)
+    place = {"Bucket": "locked", "Key": "k"}
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
     s3.put_object(**place, ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=now + day)
     assert s3.head_object(**place)["ObjectLockRetainUntilDate"] == now + day

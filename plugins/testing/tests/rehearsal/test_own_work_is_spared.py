@@ -36,7 +36,8 @@ def test_batch_job(server: Server, s3: Any, bucket: str) -> None:
         request.url = request.url.replace(f"//{ACCOUNT}.", "//")  # the endpoint rules put it before the host
 
     s3.put_object(Bucket=bucket, Key="a", Body=b"a")
-    control, arn = client_of(server, "s3control", inject_host_prefix=False), f"arn:aws:s3:::{bucket}"
+    control = client_of(server, "s3control", inject_host_prefix=False)
+    arn = f"arn:aws:s3:::{bucket}"
     control.meta.events.register("before-sign", without_account)
     with server.fail(OF_OBJECTS, required=False) as fault:
         control.create_job(

@@ -22,7 +22,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 ROOT = Path(__file__).parents[4]
-FIRST, SECOND = Credentials("test", "test"), Credentials("second", "second-secret")
+FIRST = Credentials("test", "test")
+SECOND = Credentials("second", "second-secret")
 BY_NAME = {call.name: call for call in CALLS}
 each_call = pytest.mark.parametrize("call", CALLS, ids=list(BY_NAME))
 

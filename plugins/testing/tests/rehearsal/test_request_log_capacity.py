@@ -13,7 +13,11 @@ def begin(log: RequestLog) -> Exchange:
     services: Any = SimpleNamespace(shared={})
     services.shared[Services] = services
     x = Exchange()
-    x.services, x.headers, x.now, x.method, x.error = services, {}, 0, "GET", ""
+    x.services = services
+    x.headers = {}
+    x.now = 0
+    x.method = "GET"
+    x.error = ""
     x.raw_path = "/"
     x.bucket_name = x.key = x.source = None
     writer: Any = SimpleNamespace(status=200, sent=0)

@@ -4,7 +4,9 @@ import pytest
 from bleepstore import pytest_plugin
 from bleepstore.testing import mock_s3
 
-s3_server, s3_client, s3_fork = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_fork
+s3_server = pytest_plugin.s3_server
+s3_client = pytest_plugin.s3_client
+s3_fork = pytest_plugin.s3_fork
 bleepstore_settings = pytest_plugin.bleepstore_settings
 
 
@@ -31,7 +33,8 @@ def golden(s3_server, s3_client):
 
 
 def test_forks_are_independent_and_are_deleted_after_the_test(golden, s3_server, s3_client, s3_fork):
-    first, second = s3_fork(golden), s3_fork(golden)
+    first = s3_fork(golden)
+    second = s3_fork(golden)
     s3_client.delete_object(Bucket=first, Key="a")
     s3_client.put_object(Bucket=second, Key="b")
     s3_client.create_multipart_upload(Bucket=second, Key="unfinished")

@@ -163,7 +163,8 @@ def test_reset_leaves_the_rows_and_files_of_a_new_server(shared_server, server, 
 
 
 def test_reset_ends_keys_and_sessions_that_were_in_use(server):
-    iam, sts = client(server, "iam"), client(server, "sts")
+    iam = client(server, "iam")
+    sts = client(server, "sts")
     iam.create_user(UserName="anna")
     iam.put_user_policy(UserName="anna", PolicyName="all", PolicyDocument=ALLOW)
     keys = iam.create_access_key(UserName="anna")["AccessKey"], sts.get_session_token()["Credentials"]
@@ -264,9 +265,11 @@ WITHOUT_RESET = {
 def test_all_shared_state_has_a_reset_or_a_reason():
     """A new class needs the method (see ``server_process.initial_state``), or an entry above."""
     pattern = r"^class (\w+)|shared(?:\[(\w+)\](?= =|, )|\.setdefault\((\w+))|def (reset_for_tests)"
-    shared, with_reset = set(), set()
+    shared = set()
+    with_reset = set()
     for path in (*ROOT.glob("core/src/**/*.py"), *ROOT.glob("plugins/*/src/**/*.py")):
-        text, current = path.read_text(encoding="utf-8"), ""
+        text = path.read_text(encoding="utf-8")
+        current = ""
         if path.name == "exchange.py" or not ("shared" in text or "reset_for_tests" in text):
             continue
         for name, assigned, default, reset in re.findall(pattern, text, re.MULTILINE):

@@ -96,7 +96,8 @@ def test_production_gets_no_request(production, new_client, write_config, monkey
         options = {"profile": "live"}
     else:
         options = {"endpoint_url": production.endpoint, **KEYS}
-    earlier, variables = new_client(**options), dict(os.environ)
+    earlier = new_client(**options)
+    variables = dict(os.environ)
     assert earlier.meta.endpoint_url == production.endpoint
     with mock_s3():
         assert stores_in_the_mock(earlier if is_earlier else new_client(**options))
@@ -149,7 +150,8 @@ def test_stream_of_known_length_is_uploaded_as_with_https(production, new_client
 
 
 def test_newest_redirection_applies_and_they_end_in_any_order(running, new_client):
-    client, started = new_client(endpoint_url="http://127.0.0.1:0", **KEYS), mock_s3()
+    client = new_client(endpoint_url="http://127.0.0.1:0", **KEYS)
+    started = mock_s3()
     with running.redirect():
         assert len(client.list_buckets()["Buckets"]) == 1
         started.start()
@@ -179,7 +181,8 @@ def test_crt_transfers_use_botocore_or_are_refused(production, new_client, monke
     from s3transfer.crt import CRTTransferManager
 
     monkeypatch.setattr("boto3.s3.transfer.create_crt_transfer_manager", lambda *_: pytest.fail("CRT"))
-    client, earlier = new_client(region="us-east-1", **KEYS), CRTTransferManager(Mock(), Mock())
+    client = new_client(region="us-east-1", **KEYS)
+    earlier = CRTTransferManager(Mock(), Mock())
     with mock_s3() as server:
         server.create_bucket("photos")
         client.upload_fileobj(

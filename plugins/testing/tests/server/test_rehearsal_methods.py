@@ -16,7 +16,8 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import PATIENCE
 
-s3_server, s3_client = pytest_plugin.s3_server, pytest_plugin.s3_client
+s3_server = pytest_plugin.s3_server
+s3_client = pytest_plugin.s3_client
 bleepstore_settings = pytest_plugin.bleepstore_settings
 
 

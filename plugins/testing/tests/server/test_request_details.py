@@ -57,11 +57,13 @@ def test_request_has_query_and_headers_as_soon_as_the_client_has_its_reply(serve
 
 
 def test_every_wrong_signature_has_its_cause_and_no_secret(server, s3):
-    url, headers = link(s3), {"cookie": "id=private", "referer": "http://private"}
+    url = link(s3)
+    headers = {"cookie": "id=private", "referer": "http://private"}
     with httpx.Client(headers=headers) as client:
         for _ in range(25):  # more than another server examines at once
             client.head(url)
-    requests, report = server.requests(), server._report()
+    requests = server.requests()
+    report = server._report()
     assert ["signed for GET and used with HEAD" in request.cause for request in requests] == [True] * 25
     assert (report.count("  cause: The link was"), report.count("  headers: ")) == (20, 5)
     assert ("cookie (not recorded)" in report, "signing method" in report) == (True, False)

@@ -17,8 +17,11 @@ from bleepstore.testing import Server
 
 from tests.support.waiting import PATIENCE, wait_for
 
-s3_server, s3_client, s3_bucket = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_bucket
-bleepstore_settings, s3_events = pytest_plugin.bleepstore_settings, pytest_plugin.s3_events
+s3_server = pytest_plugin.s3_server
+s3_client = pytest_plugin.s3_client
+s3_bucket = pytest_plugin.s3_bucket
+bleepstore_settings = pytest_plugin.bleepstore_settings
+s3_events = pytest_plugin.s3_events
 
 
 def names(client) -> list[str]:

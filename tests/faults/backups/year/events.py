@@ -19,7 +19,8 @@ from tests.faults.backups.year import operator
 from tests.faults.backups.year.promises import DAY
 from tests.faults.backups.year.watched_store import KILLED, WatchedStore
 
-USUAL_OBJECTS, BLOB = 30, 66_000
+USUAL_OBJECTS = 30
+BLOB = 66_000
 KILLS = (
     [r"after PUT .*/blobs/"],
     [r"sqlite3.connect .*copy\.db"],
@@ -33,7 +34,9 @@ KILLS = (
 
 class Events:
     def __init__(self, store: WatchedStore, chance: random.Random) -> None:
-        self.store, self.chance, self._writes = store, chance, 0
+        self.store = store
+        self.chance = chance
+        self._writes = 0
         self.days = self.green_days = 0
         """The days that have ended, and those of them on which ``status`` was always green."""
         self._first_of_day = 0
@@ -58,7 +61,8 @@ class Events:
 
     def work(self) -> None:
         """Write, replace, copy and delete a few objects."""
-        store, chance = self.store, self.chance
+        store = self.store
+        chance = self.chance
         for _ in range(max(1, (USUAL_OBJECTS - len(store.contents)) // 2)):
             self.write()
         if chance.random() < 0.3:
@@ -140,7 +144,9 @@ class Events:
 
     def _roll_back(self) -> None:
         """One small object is lost, so only the take-over keeps its backup."""
-        store, snapshot, contents = self.store, self.store.folder / "snapshot", dict(self.store.contents)
+        store = self.store
+        snapshot = self.store.folder / "snapshot"
+        contents = dict(self.store.contents)
         store.server.stop()
         shutil.copytree(store.data, snapshot)
         store.server.start()
@@ -149,7 +155,8 @@ class Events:
         store.replace_data(snapshot, contents)
 
     def earlier_backup_is_restored(self) -> None:
-        store, backup = self.store, self.chance.choice(self.store.promises.kept())
+        store = self.store
+        backup = self.chance.choice(self.store.promises.kept())
         self.work_and_back_up()
         if backup.number not in store.promises.reasons:
             backup = store.promises.backups[-1]
@@ -167,7 +174,8 @@ class Events:
 
     def target_refuses_writes(self) -> None:
         """It is full, or stops to answer, after some files."""
-        fault, left = self.chance.choice((OutOfSpace, Unavailable)), self.chance.randrange(2)
+        fault = self.chance.choice((OutOfSpace, Unavailable))
+        left = self.chance.randrange(2)
 
         def refuse(files: TargetFiles, name: str) -> None:
             nonlocal left

@@ -26,8 +26,10 @@ YEAR = {"days": 365, "keep_days": 30, "usual_days": 45}
 def live(store, monkeypatch):
     def live(seed, *, days, keep_days, usual_days):
         """Each round has all incidents and ``usual_days`` in a new order. The first round is complete."""
-        watched, chance = WatchedStore(store.folder, keep_days, monkeypatch), random.Random(seed)
-        events, one_round = Events(watched, chance), [*INCIDENTS, *[Events.usual_day] * usual_days]
+        watched = WatchedStore(store.folder, keep_days, monkeypatch)
+        chance = random.Random(seed)
+        events = Events(watched, chance)
+        one_round = [*INCIDENTS, *[Events.usual_day] * usual_days]
 
         def plan():
             yield from [Events.usual_day] * 3

@@ -26,7 +26,8 @@ from tests.support.commands import run_command
 from tests.support.forking import shared_warm
 from tests.support.server import ServerProcess
 
-MINUTE, KILLED = 60_000, "killed"
+MINUTE = 60_000
+KILLED = "killed"
 
 
 class BrokenPromise(AssertionError):
@@ -37,7 +38,8 @@ class WatchedStore(AgingStore):
     def __init__(self, folder: Path, keep_days: int, monkeypatch: pytest.MonkeyPatch) -> None:
         super().__init__(folder, section={"keep": f"{keep_days}d"})
         self.server = ServerProcess(folder, settings={"metadata": {"durability": "relaxed"}})
-        self.contents, self.promises = dict(FILES), Promises(keep_days)
+        self.contents = dict(FILES)
+        self.promises = Promises(keep_days)
         self.used_files: dict[int, dict[str, object]] = {}
         """The state of the files that the restore of each backup has read."""
         self.was_green: list[bool] = []
@@ -79,7 +81,8 @@ class WatchedStore(AgingStore):
     def make_backup(self, words: Sequence[object] = (), kill_at: Sequence[str] = ()) -> str:
         """Run ``backup``, or these words, and test all promises. Returns the output."""
         words = words or ("backup", self.data, self.url, "--config", self.configure())
-        before, self.now = self.numbers(), self.now + MINUTE
+        before = self.numbers()
+        self.now = self.now + MINUTE
         output = self._killed(words, kill_at) if kill_at else "".join(self.command(*words, status=None))
         self._set_times()
         moment = {"objects": dict(self.contents), "time": self.now, "skew": self.skew}
@@ -138,7 +141,9 @@ class WatchedStore(AgingStore):
 
     def test_restore(self, backup: Backup, *choice: object) -> None:
         """Raises BrokenPromise."""
-        new, read, names = self.folder / "tested", TargetFiles.read, set[str]()
+        new = self.folder / "tested"
+        read = TargetFiles.read
+        names = set[str]()
         read_batch = TargetFiles.read_batch
         new.mkdir()
 
@@ -169,6 +174,7 @@ class WatchedStore(AgingStore):
 
 def _prepare_commands_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Finding the plugins and building the parser would take half of the time of each command."""
-    plugins, parser_of = options.discover(lenient=True), functools.cache(main.parser_of)
+    plugins = options.discover(lenient=True)
+    parser_of = functools.cache(main.parser_of)
     monkeypatch.setattr(options, "discover", lambda *_, **__: plugins)
     monkeypatch.setattr(main, "parser_of", lambda words: parser_of((*words[: 1 + (words[0] == "backups")],)))

@@ -28,7 +28,8 @@ from tests.support.waiting import PATIENCE
 from tests.support.wire.s3_client import Answer
 from tests.support.wire.sigv4_by_hand import Signer
 
-ALLOWED, DENIED = "allowed", "denied"
+ALLOWED = "allowed"
+DENIED = "denied"
 
 
 @dataclass(frozen=True)
@@ -43,7 +44,8 @@ class ComparedServer:
     """It sends all requests on one connection."""
 
     def __init__(self, url: str) -> None:
-        self.url, self._host = url, urlsplit(url).netloc
+        self.url = url
+        self._host = urlsplit(url).netloc
         self.callers: dict[str, Caller | None] = {"anonymous": None}
         self._connection = http.client.HTTPConnection(self._host, timeout=PATIENCE)
         self._intact: dict[tuple[str, str], str] = {}
@@ -88,7 +90,8 @@ class ComparedServer:
     def _prepare(self, bucket: str, key: str) -> str:
         """Write the object again if a request has changed it. Returns its version id."""
         if (bucket, key) not in self._intact:
-            path, bypass = f"/{bucket}/{quote(key)}", {"x-amz-bypass-governance-retention": "true"}
+            path = f"/{bucket}/{quote(key)}"
+            bypass = {"x-amz-bypass-governance-retention": "true"}
             for old in self._versions.pop((bucket, key), ()):
                 self.send(ROOT, "DELETE", f"{path}?versionId={old}", headers=bypass)
             headers = {"x-amz-tagging": OBJECTS[key]} if OBJECTS[key] else {}
@@ -106,12 +109,14 @@ class ComparedServer:
         if request.form:
             headers["Content-Type"] = "multipart/form-data; boundary=next"
             return self.send(None, "POST", request.target, _form(request, caller), headers)
-        target, body = filled(request.target), filled(request.body).encode()
+        target = filled(request.target)
+        body = filled(request.body).encode()
         if caller is not None and request.is_presigned:
             if caller.token:
                 target += f"{'&' if '?' in target else '?'}X-Amz-Security-Token={quote(caller.token, '')}"
             signed = {name.lower(): value for name, value in headers.items()}
-            target, caller = caller.presign(request.method, self._host, target, **signed), None
+            target = caller.presign(request.method, self._host, target, **signed)
+            caller = None
         return self.send(caller, request.method, target, body, headers)
 
     def as_root(

@@ -24,7 +24,8 @@ class Comparison:
 
     def of_seed(self, seed: str, requests: int) -> Iterator[Difference]:
         """The differences for one set of policies that are not in the list of known differences."""
-        random, callers = Random(seed), self.servers.callers
+        random = Random(seed)
+        callers = self.servers.callers
         policies = {
             name: statements(random, name) for name, chance in _CHANCES.items() if random.random() < chance
         }
@@ -49,7 +50,8 @@ class Comparison:
         for one in requests:
             if not self.servers.has_encryption:
                 one.headers.pop("x-amz-server-side-encryption", None)
-            theirs, ours = self.servers.theirs.outcome(one), self.servers.ours.outcome(one)
+            theirs = self.servers.theirs.outcome(one)
+            ours = self.servers.ours.outcome(one)
             self.counts["requests"] += 1
             self.counts["allowed by both"] += theirs == ours == ALLOWED
             if (theirs == ALLOWED) is not (ours == ALLOWED) or ours.startswith(("5", "the content")):
@@ -63,7 +65,8 @@ class Comparison:
 
     def report(self, difference: Difference) -> str:
         """The request with the smallest policies for which the servers still differ in this way."""
-        uncounted, requests = Comparison(self.servers), [difference.request]
+        uncounted = Comparison(self.servers)
+        requests = [difference.request]
         is_reduced = True
         while is_reduced:
             outcomes = (
@@ -73,7 +76,8 @@ class Comparison:
                 if less.theirs == difference.theirs
             )
             less = next(outcomes, None)
-            is_reduced, difference = less is not None, less or difference
+            is_reduced = less is not None
+            difference = less or difference
         lines = [f"MinIO: {difference.theirs}; BleepStore: {difference.ours}", *map(str, requests)]
         lines += [f"policy of {name}: {json.dumps(policy)}" for name, policy in difference.policies.items()]
         return "\n  ".join(lines)

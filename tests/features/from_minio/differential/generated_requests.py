@@ -17,7 +17,10 @@ OBJECTS = {
     "secret/a": "kind=secret",
 }
 """The keys of each bucket, with their tags. The content of an object is its key."""
-VERSION, SOURCE_VERSION, UPLOAD, PART = "{version}", "{source-version}", "{upload}", "{part}"
+VERSION = "{version}"
+SOURCE_VERSION = "{source-version}"
+UPLOAD = "{upload}"
+PART = "{part}"
 """Placeholders for the ids that differ between the servers."""
 _UNTIL = "2090-01-01T00:00:00Z"
 _TAGS = ("kind=public", "kind=secret", "team=blue", "kind=public&team=blue")

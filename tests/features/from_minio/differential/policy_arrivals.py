@@ -170,7 +170,8 @@ class IamCalls(AdminCalls):
 
     def _apply(self, policies: Policies) -> None:
         _put_all(self.ours, {name: policy for name, policy in policies.items() if name not in NAMED})
-        iam, texts = self._process.iam, {name: json.dumps(document(policies, name)) for name in NAMED}
+        iam = self._process.iam
+        texts = {name: json.dumps(document(policies, name)) for name in NAMED}
         with _refusals():
             iam.put_user_policy(UserName="ann", PolicyName="inline", PolicyDocument=texts["user"])
             iam.put_group_policy(GroupName="team", PolicyName="inline", PolicyDocument=texts["group"])

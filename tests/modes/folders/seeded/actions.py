@@ -26,7 +26,10 @@ class Action:
 
     def __init__(self, tree: ServedTree, chance: random.Random, key: str, other: str) -> None:
         """``other``: another key, for an action that needs two."""
-        self.tree, self.key, self.other, self.keys = tree, key, other, {key}
+        self.tree = tree
+        self.key = key
+        self.other = other
+        self.keys = {key}
         self.delay = chance.uniform(0, LONGEST_DELAY)
         self.result: object = None
         self.is_done = False
@@ -79,7 +82,8 @@ class Request(Action):
 
 
 class Download(Request):
-    changes, after_race = False, (200, 404, 503, CUT)
+    changes = False
+    after_race = (200, 404, 503, CUT)
     content = b""
 
     def send(self) -> int:
@@ -88,7 +92,8 @@ class Download(Request):
         except Lost:
             return CUT
         if answer.status == 200:
-            self.content, digest = answer.body, md5(answer.body)
+            self.content = answer.body
+            digest = md5(answer.body)
             file = self.tree.file_of(self.content)
             require(digest in file.states, f"the download of {self.key} is mixed")
             require(answer.etag == digest or "-" in answer.etag, f"{self.key} has the ETag of other bytes")
@@ -158,7 +163,8 @@ class Program(Action):
         except FileNotFoundError:
             self.result = "missing"
         else:
-            self.result, self.is_done = "done", True
+            self.result = "done"
+            self.is_done = True
 
     def change(self, folder: int, name: str) -> None:
         raise NotImplementedError
@@ -225,7 +231,8 @@ class Link(Program):
     changes = False
 
     def choose(self, chance: random.Random) -> None:
-        self.name, self.is_inside = f"link{next(self.tree.numbers)}", chance.random() < 0.3
+        self.name = f"link{next(self.tree.numbers)}"
+        self.is_inside = chance.random() < 0.3
 
     def change(self, folder: int, name: str) -> None:
         link = self.name if self.is_inside else self.tree.share.with_name(self.name)

@@ -81,7 +81,8 @@ class File:
     """A file whose bytes begin with its number. A large one is sent in several pieces."""
 
     def __init__(self, number: int, *, is_large: bool, is_upload: bool) -> None:
-        self.number, self.is_upload = number, is_upload
+        self.number = number
+        self.is_upload = is_upload
         self.content = b"%07d\n" % number * (number + (34_000 if is_large else 3))
         self.states = [md5(self.content)]
         """The MD5 of each content that it has had. An edit adds its result before it writes."""
@@ -137,7 +138,8 @@ class ServedTree:
     @contextlib.contextmanager
     def unmounted(self, below: str) -> Iterator[None]:
         """Another folder takes the place of the served one, which needs no root."""
-        drive, mount_point = self.share.with_name("drive"), self.share.with_name("mount-point")
+        drive = self.share.with_name("drive")
+        mount_point = self.share.with_name("mount-point")
         mount_point.mkdir()
         if "mark" in below:
             shutil.copytree(self.share / ".bleepstore", mount_point / ".bleepstore")

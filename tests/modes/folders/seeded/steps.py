@@ -38,7 +38,8 @@ FEWEST_FILES = 12
 
 class Steps:
     def __init__(self, tree: ServedTree, chance: random.Random) -> None:
-        self.tree, self.chance = tree, chance
+        self.tree = tree
+        self.chance = chance
         self.files: Files = {}
         """The state before the present step."""
         self.tags: dict[str, int] = {}
@@ -64,7 +65,8 @@ class Steps:
 
     def change_ctime_during_download(self) -> None:
         """On a busy machine, ``use_files`` rarely has this race: the program ends before the server reads."""
-        tree, chance = self.tree, self.chance
+        tree = self.tree
+        chance = self.chance
         key = self._new_key("")
         self.files[key] = tree.new_file(is_large=True, is_upload=False)
         write(tree.top / key, self.files[key].content)
@@ -78,7 +80,8 @@ class Steps:
         self._check([download, change])
 
     def move_folder(self) -> None:
-        tree, chance = self.tree, self.chance
+        tree = self.tree
+        chance = self.chance
         self._settle()
         path = chance.choice([key for key in self.files if "/" in key]).split("/")
         old = "/".join(path[: chance.randrange(1, len(path))]) + "/"
@@ -90,7 +93,8 @@ class Steps:
         followed = [Download(tree, chance, key, "") for key in moved.values() if chance.random() < 0.3]
         slow_listing = tree.pages(chance.randint(2, 5))
         first_pages = list(itertools.islice(slow_listing, chance.randint(1, 3)))
-        delay, ends = chance.uniform(0, LONGEST_DELAY), []
+        delay = chance.uniform(0, LONGEST_DELAY)
+        ends = []
 
         def move() -> None:
             time.sleep(delay)
@@ -114,12 +118,14 @@ class Steps:
         self._check(actions, old)
 
     def unmount(self, below: str) -> None:
-        tree, chance = self.tree, self.chance
+        tree = self.tree
+        chance = self.chance
         self._settle()
         self._check_tags("by the steps before an unmount")
         key, other, *keys = chance.sample(list(self.files), 4)
         refused = [kind(tree, chance, key, other) for kind in (Download, Upload, Rename, Delete)]
-        downloads, is_over = [Download(tree, chance, key, "") for key in keys], []
+        downloads = [Download(tree, chance, key, "") for key in keys]
+        is_over = []
 
         def unmount() -> None:
             try:
@@ -200,7 +206,8 @@ class Steps:
             if isinstance(action, Request):
                 self._check_reply(action, has_raced=self._has_raced(action, actions, moved))
         self.tags = {key: tag for key, tag in self.tags.items() if not key.startswith(moved)}
-        found, results = self.tree.read(), [self._after(order) for order in itertools.permutations(done)]
+        found = self.tree.read()
+        results = [self._after(order) for order in itertools.permutations(done)]
         lost = min((set(result.values()) - set(found.values()) for result in results), key=len)
         require(not lost, f"lost: {lost}")
         # A request can have opened a folder before its move, so then the names are not compared.

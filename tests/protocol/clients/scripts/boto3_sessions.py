@@ -54,7 +54,8 @@ with doing("get federation token"):
         s3.get_object(Bucket=BUCKET, Key="anywhere")
 with doing("session presigns URLs and forms"):
     for version in (None, "s3v4"):  # the default is Signature Version 2
-        s3, key = client_of(assumed, signature_version=version), f"session/form {version}"
+        s3 = client_of(assumed, signature_version=version)
+        key = f"session/form {version}"
         post_form(s3.generate_presigned_post(BUCKET, key)["fields"], SMALL)
         same(fetch(s3.generate_presigned_url("get_object", {"Bucket": BUCKET, "Key": key})), SMALL)
         with refused("403"):
@@ -63,7 +64,8 @@ with doing("session presigns URLs and forms"):
             fetch(s3.generate_presigned_url("get_object", {"Bucket": BUCKET, "Key": "anywhere"}))
 with doing("profile with a role refreshes"):
     # botocore refreshes if less than 15 minutes remain, so one upload uses several sessions.
-    session, tokens = boto3.Session(profile_name="job"), []
+    session = boto3.Session(profile_name="job")
+    tokens = []
     s3 = session.client("s3")
     s3.meta.events.register(
         "before-send.s3", lambda request, **_: tokens.append(request.headers["X-Amz-Security-Token"])

@@ -26,7 +26,8 @@ proxies = TrustedProxies(["127.0.0.1", "10.0.0.0/8", "fd00::/8"], trust_host=Tru
 def check(data: bytes) -> None:
     """Check one host and path."""
     first, _, rest = data.partition(b"\n")
-    host, path = first.decode("latin-1"), rest.decode("latin-1")
+    host = first.decode("latin-1")
+    path = rest.decode("latin-1")
     _forwarded(host)
     addressing.names_bucket(host)
     found = addressing.resolve(host, path)

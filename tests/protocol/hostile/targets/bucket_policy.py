@@ -72,7 +72,8 @@ FIRST = Identity(account=ACCOUNTS.first, access_key="AKIAIOSFODNN7EXAMPLE")
 
 def check(data: bytes) -> None:
     """Check one document."""
-    key, document = "a/b", data
+    key = "a/b"
+    document = data
     if data[:1] != b"{" and b"\n" in data:
         first, _, document = data.partition(b"\n")
         key = first.decode(errors="ignore") or key

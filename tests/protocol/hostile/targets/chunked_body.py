@@ -45,7 +45,9 @@ def check(data: bytes) -> None:
     """Check one body."""
     if len(data) < 2:
         return
-    (name, scheme), cut, body = _schemes[data[0] % len(_schemes)], data[1] % 64 + 1, data[2:]
+    (name, scheme) = _schemes[data[0] % len(_schemes)]
+    cut = data[1] % 64 + 1
+    body = data[2:]
     for length in (LENGTH, 5):
         whole = _decoded(scheme, length, [body])
         assert whole == _decoded(scheme, length, list(_cut(body, cut)))
@@ -63,7 +65,8 @@ def _cut(body: bytes, size: int) -> Iterator[bytes]:
 def _decoded(scheme: Scheme, length: int, pieces: list[bytes]) -> object:
     """Bytes, marks and trailers; or the code of the error."""
     decoder = ChunkDecoder(scheme, length)
-    out, marks = bytearray(), []
+    out = bytearray()
+    marks = []
     try:
         for piece in pieces:
             decoder.feed(piece)

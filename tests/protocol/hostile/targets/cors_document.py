@@ -45,7 +45,10 @@ LOOP = asyncio.new_event_loop()
 class Bucket:
     """A bucket, and the body of a request about it."""
 
-    name, id, owner, iam_seq = "b", 1, "o", 1
+    name = "b"
+    id = 1
+    owner = "o"
+    iam_seq = 1
 
     def __init__(self, body: bytes) -> None:
         self.length = len(body)
@@ -60,7 +63,8 @@ class Bucket:
         return self.stored
 
     async def apply(self, command: Any) -> None:
-        self.documents, self.stored = {command.name}, command.body
+        self.documents = {command.name}
+        self.stored = command.body
 
     async def read(self, limit: int) -> bytes:
         return self._body
@@ -83,7 +87,10 @@ def check(data: bytes) -> None:
     # Who may put rules is not asked here.
     x.operation = SimpleNamespace(name="PutBucketCors", loads=Load.NOTHING, per_key=True)  # type: ignore[assignment]
     x.authentication = Authentication(identity=ANONYMOUS)
-    x.body, x.bucket, x.bucket_name, x.now = bucket, bucket, "b", NOW
+    x.body = bucket
+    x.bucket = bucket
+    x.bucket_name = "b"
+    x.now = NOW
     LOOP.run_until_complete(CORS.put(x))  # it has a timeout
     stored = run(CORS.get(x)).body
     assert isinstance(stored, bytes)

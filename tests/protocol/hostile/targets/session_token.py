@@ -25,7 +25,8 @@ def check(data: bytes) -> None:
     sealed = read_token(text, session_tokens._access_key(STORE, text.partition(".")[0]), STORE)
     assert sealed is None or sealed.open(KEY) is None
     keys = _sealed(data)
-    x, token = signed_exchange(), keys.token.reveal()
+    x = signed_exchange()
+    token = keys.token.reveal()
     assert answered(lambda: run(find_session(x, ACCOUNTS, keys.access_key, "", token + (text or "a"))))
     identity, _ = run(find_session(x, ACCOUNTS, keys.access_key, "", token))
     assert (identity.account, identity.expires) == (ACCOUNTS.first, NOW + 1000)

@@ -36,7 +36,8 @@ def signed_exchange() -> Exchange:
 
     x = exchange("POST", "/", [])
     x.services.metadata.last_restore = last_restore
-    x.services.metadata.store_id, x.services.metadata.iam_document = STORE, no_document
+    x.services.metadata.store_id = STORE
+    x.services.metadata.iam_document = no_document
     x.authentication = Authentication(identity=Identity(account=ACCOUNTS.first, access_key=KEYS[0]))
     return x
 
@@ -47,7 +48,8 @@ def check(data: bytes) -> None:
         parameters = run(query_service._parameters(data))
     except ValueError:
         return
-    x, action = signed_exchange(), sts.ACTIONS.get(parameters.get("Action", ""), sts.assume_role)
+    x = signed_exchange()
+    action = sts.ACTIONS.get(parameters.get("Action", ""), sts.assume_role)
     try:
         result = run(action(Call(x, parameters)))
     except S3Error as error:

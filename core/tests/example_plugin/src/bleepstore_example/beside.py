@@ -21,10 +21,12 @@ def inbox_keeper(name: str) -> Callable[[Services], Awaitable[None]]:
     """A task that makes a bucket whenever it is missing."""
 
     async def run(services: Services) -> None:
-        owner, region = services.accounts.first.id, services.settings.server.region
+        owner = services.accounts.first.id
+        region = services.settings.server.region
         while True:
             if await services.metadata.bucket(name) is None:
-                id, at = services.new_id(), services.clock()
+                id = services.new_id()
+                at = services.clock()
                 command = CreateBucket(id=id, at=at, name=name, owner=owner, region=region)
                 await services.metadata.apply(command)
             await asyncio.sleep(PAUSE)
@@ -71,7 +73,8 @@ class AccessLog:
         self._path = path
 
     def __call__(self, reply: EndedReply) -> None:
-        x, who = reply.exchange, reply.identity.access_key or "-"
+        x = reply.exchange
+        who = reply.identity.access_key or "-"
         line = f"{who} {x.method} {x.raw_path} {reply.status} {reply.sent} {1000 * reply.seconds:.1f}"
         with self._path.open("a", encoding="utf-8") as file:
             file.write(line + "\n")

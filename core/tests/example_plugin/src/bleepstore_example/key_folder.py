@@ -23,7 +23,8 @@ class KeyFolder(KeyProvider):
         return key_arn(key_name(key))
 
     async def wrap(self, arn: str, secret: bytes, context: Mapping[str, str]) -> bytes:
-        nonce, bound = os.urandom(12), json.dumps(sorted(context.items())).encode()
+        nonce = os.urandom(12)
+        bound = json.dumps(sorted(context.items())).encode()
         return nonce + self._cipher(arn).encrypt(nonce, secret, bound)
 
     async def unwrap(self, arn: str, wrapped: bytes, context: Mapping[str, str]) -> bytes:

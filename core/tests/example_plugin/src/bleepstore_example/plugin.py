@@ -247,7 +247,8 @@ class ExamplePlugin:
         async def check(services: Services) -> Iterable[Problem]:
             if journal is None or journal.exists():
                 return []
-            text, remedy = f"The journal {journal} was deleted.", "Create the file again."
+            text = f"The journal {journal} was deleted."
+            remedy = "Create the file again."
             return [Problem(kind="journal-missing", severity="warning", text=text, remedy=remedy)]
 
         return [ProblemCheck(name="journal", run=check)]

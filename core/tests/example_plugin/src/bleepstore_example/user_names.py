@@ -21,7 +21,8 @@ class UserNames(SignedApi):
         )
 
     def format_error(self, error: S3Error, x: Exchange) -> S3Error:
-        error.document, error.headers["content-type"] = error.message.encode(), "text/plain"
+        error.document = error.message.encode()
+        error.headers["content-type"] = "text/plain"
         return error
 
     async def _names(self, x: Exchange) -> Reply:

@@ -138,7 +138,8 @@ class KeyProviderKit:
     async def test_name_with_path_does_not_select_another_key(
         self, provider: KeyProvider, keys: tuple[str, str]
     ) -> None:
-        key, arn = keys[0], await provider.describe(keys[0])
+        key = keys[0]
+        arn = await provider.describe(keys[0])
         for name in (f"./{key}", f"other/../{key}", f"../keys/{key}", f"{key}/", f"{key}/.", f"{key}?a"):
             with suppress(UnknownKey):
                 assert await provider.describe(name) != arn, name

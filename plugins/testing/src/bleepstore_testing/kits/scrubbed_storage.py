@@ -28,7 +28,8 @@ class ScrubbedStorageKit(OpaqueStorageKit):
         assert all(0x21 <= int(name[-2:], 16) < 0xFF for name in await storage.names(slices[2]))
 
     async def test_write_is_in_flight_until_it_is_settled_or_discarded(self, storage: StorageBackend) -> None:
-        settled, discarded = await self.stage(storage), await self.stage(storage)
+        settled = await self.stage(storage)
+        discarded = await self.stage(storage)
         for staged in (settled, discarded):
             await staged.write(b"x")
             await staged.publish()
@@ -57,7 +58,8 @@ class ScrubbedStorageKit(OpaqueStorageKit):
         self, make_backend: StorageFactory, storage: StorageBackend, where: Aside
     ) -> None:
         """The blob stays after a restart, and after another blob with the same name was set aside."""
-        name, other = new_name(), await self.put(storage, b"other")
+        name = new_name()
+        other = await self.put(storage, b"other")
         places = []
         for data in (b"first", b"second"):
             blob = await self.put(storage, data, name=name)

@@ -123,7 +123,8 @@ class BucketTests(KitBase):
 
     async def test_bucket_goes_with_any_number_of_uploads(self, store: Store) -> None:
         """Uploads that the engine leaves to upkeep cannot be found in other ways, also after a restart."""
-        bucket, parts = await store.make_bucket(), []
+        bucket = await store.make_bucket()
+        parts = []
         for number in range(240):
             upload = await store.begin(bucket, f"{number:03}")
             parts.append(f"part-{number:03}")

@@ -12,7 +12,8 @@ class CopyTests(KitBase):
 
     async def test_copy_shares_the_blob(self, store: Store) -> None:
         """The copy has its own name, time and owner."""
-        bucket, other = await store.make_bucket("one"), await store.make_bucket("two")
+        bucket = await store.make_bucket("one")
+        other = await store.make_bucket("two")
         source = await store.new_object(bucket, "k", size=9, blob="shared", etag="e")
         properties = ObjectProperties(owner="o", acl=b"acl", tags=b"tags")
         made = await store.copy(other, "copy", source, properties=properties)

@@ -76,7 +76,8 @@ class EncryptionTests(KitBase):
 
     async def test_objects_and_uploads_keep_their_encryption(self, encrypting: Store) -> None:
         """All fields of the encryption are kept, even after a restart."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         for encryption in (_OLD, _KMS, _CUSTOMER):
             await store.put(bucket, "put", properties=_encrypted(encryption))
             await store.new_multipart(bucket, "parts", properties=_encrypted(encryption))
@@ -86,7 +87,8 @@ class EncryptionTests(KitBase):
 
     async def test_encrypted_blobs_have_their_stored_size(self, encrypting: Store) -> None:
         """Scrub, backup and repair compare it with the files. Usage counts plain bytes."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         await store.put(bucket, "k", size=BLOCK + 1, blob="whole-01", properties=_encrypted(_OLD))
         upload = await store.begin(bucket, "parts", properties=_encrypted(_OLD))
         await store.part(upload, 1, size=BLOCK, blob="part-02")
@@ -100,12 +102,14 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_changes_only_blob_and_encryption(self, encrypting: Store) -> None:
         """The old blob is garbage, and there is no event."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         await store.apply(c.FollowEvents, sinks=("kit",))
         attributes = Attributes(headers={"content-type": "a/b"}, metadata={"a": "b"}, storage_class="GLACIER")
         properties = ObjectProperties(owner="o", acl=b"acl", tags=b"tags", attributes=attributes)
         await store.put(bucket, "k", blob="old", properties=properties)
-        before, events = await store.object(bucket, "k"), await store.engine.events("kit", 100)
+        before = await store.object(bucket, "k")
+        events = await store.engine.events("kit", 100)
         await _rekey(store, before, ("new", 10))
         await store.reopen()
         properties = replace(properties, attributes=replace(attributes, encryption=_NEW))
@@ -114,7 +118,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_of_a_changed_version_is_refused(self, encrypting: Store) -> None:
         """Another rekey, an overwrite or a deletion causes the refusal, and so do blobs of another size."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         keys = ("rekeyed", "replaced", "deleted", "k")
         stale = [await store.new_object(bucket, key, properties=_encrypted(_OLD)) for key in keys]
         await _rekey(store, stale[0], ("first", 10), encryption=_KMS)
@@ -145,7 +150,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_leaves_shared_blobs_to_the_copies(self, encrypting: Store) -> None:
         """The blobs are garbage when the last copy was rekeyed."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         await store.put(bucket, "whole", blob="shared")
         for source in (await store.object(bucket, "whole"), await _multipart(store, bucket)):
             await store.copy(bucket, f"copy of {source.key}", source)
@@ -160,7 +166,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_replaces_inline_bytes(self, encrypting: Store) -> None:
         """The old bytes are deleted when no copy has them."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         if not self.inline:
             pytest.skip("the engine does not store inline data")
         await store.put(bucket, "k", data=b"plain", blob="old")
@@ -174,7 +181,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_keeps_the_parts(self, encrypting: Store) -> None:
         """The new blobs end at other offsets. A reader with the old record must not find them."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         before = await _multipart(store, bucket)
         assert before.segments is not None
         parts = [await store.engine.part(before.segments, number) for number in (1, 2)]
@@ -195,7 +203,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_of_one_blob_to_several_makes_a_list(self, encrypting: Store) -> None:
         """The object still has no parts."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         await store.put(bucket, "k", blob="old")
         await _rekey(store, await store.object(bucket, "k"), ("new-1", 6), ("new-2", 4))
         after = await store.object(bucket, "k")
@@ -204,9 +213,11 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_of_a_locked_version_keeps_its_lock(self, encrypting: Store) -> None:
         """The latest version stays as it is."""
-        store, bucket = encrypting, await locked_bucket(encrypting)
+        store = encrypting
+        bucket = await locked_bucket(encrypting)
         older = await put_locked(store, bucket, mode="COMPLIANCE", until=10**15, hold=True)
-        latest, lock = await put_locked(store, bucket), await store.engine.lock(older)
+        latest = await put_locked(store, bucket)
+        lock = await store.engine.lock(older)
         await _rekey(store, older, ("new", 10))
         after = await store.find(bucket, "k", older.version)
         assert after is not None
@@ -217,7 +228,8 @@ class EncryptionTests(KitBase):
 
     async def test_rekey_in_a_full_bucket_is_applied_and_counted(self, encrypting: Store) -> None:
         """A quota must not keep an operator from replacing a key."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         before = await _multipart(store, bucket)
         await limit_bytes(store, bucket, 0)
         await _rekey(store, before, ("new", 17), encryption=_KMS)
@@ -228,7 +240,8 @@ class EncryptionTests(KitBase):
 
     async def test_copy_of_a_source_that_was_rekeyed_is_refused(self, encrypting: Store) -> None:
         """The copy would have the new blobs and the old key."""
-        store, bucket = encrypting, await encrypting.make_bucket()
+        store = encrypting
+        bucket = await encrypting.make_bucket()
         for encryption in (None, _OLD, replace(_NEW, context="e30=")):
             source = await store.new_object(bucket, "k", properties=_encrypted(encryption))
             upload = await store.begin(bucket, "parts", properties=_encrypted(encryption))

@@ -111,7 +111,8 @@ class JobTests(KitBase):
         self, store: Store, job: JobRecord
     ) -> None:
         """An engine can replace these two reads by faster ones."""
-        reads, urgent = _reads(store), await _create(store, "urgent", priority=1)
+        reads = _reads(store)
+        urgent = await _create(store, "urgent", priority=1)
         await store.apply(AddJobTasks, job=job.seq, total=3, tasks=(("bucket", "ü" * 500, "null", ""),))
         assert [queued.id for queued in await reads.queue((), OWNER)] == [urgent.id, job.id]
         assert [*await reads.queue((NEW,))] == await JobReads.queue(reads, (NEW,))

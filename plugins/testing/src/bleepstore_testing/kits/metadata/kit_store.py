@@ -286,7 +286,8 @@ class Store:
             seen.append(record)
             if record is None:
                 continue
-            listing, uploads = await self.listing(record), await self.uploads(record)
+            listing = await self.listing(record)
+            uploads = await self.uploads(record)
             seen += [listing, uploads]
             for upload in uploads.entries:
                 assert isinstance(upload, UploadRecord)

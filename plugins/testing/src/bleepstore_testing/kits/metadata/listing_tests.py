@@ -89,7 +89,8 @@ class ListingTests(KitBase):
 
     async def test_listing_shows_one_bucket_and_its_present_state(self, store: Store) -> None:
         """Deleted objects and objects of other buckets are not listed."""
-        bucket, other = await store.make_bucket("one"), await store.make_bucket("two")
+        bucket = await store.make_bucket("one")
+        other = await store.make_bucket("two")
         await store.put(other, "of-another")
         await store.put(bucket, "gone")
         await store.put(bucket, "there")

@@ -319,7 +319,8 @@ class NativeTests(KitBase):
 
     async def test_upstream_states_have_size_token_and_seq_of_later_keys(self, store: Store) -> None:
         """The default implementation, which reads each object, has the same result."""
-        bucket, engine = await store.make_bucket(), store.engine
+        bucket = await store.make_bucket()
+        engine = store.engine
         await put(store, bucket)
         row = await store.object(bucket, "k")
         for read in (engine.upstream_states, partial(MetadataEngine.upstream_states, engine)):

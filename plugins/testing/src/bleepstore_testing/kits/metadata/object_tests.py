@@ -57,7 +57,8 @@ class ObjectTests(KitBase):
         for number in range(20):
             await store.put(bucket, f"key-{number % 7}")
         await store.copy(bucket, "copy", await store.object(bucket, "key-1"))
-        done, left = await store.begin(bucket, "done"), await store.begin(bucket, "left")
+        done = await store.begin(bucket, "done")
+        left = await store.begin(bucket, "left")
         for number in (1, 2, 3):
             await store.part(done, number)
             await store.part(left, number)

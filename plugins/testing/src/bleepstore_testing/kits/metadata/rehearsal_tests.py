@@ -34,9 +34,12 @@ class RehearsalTests(KitBase):
         if not _can_be_marked(store):
             return
         await store.apply(MarkForTests)
-        bucket, other, until = await locked_bucket(store), await store.make_bucket("other"), store.now + DAY
+        bucket = await locked_bucket(store)
+        other = await store.make_bucket("other")
+        until = store.now + DAY
         version = await put_locked(store, bucket, mode="COMPLIANCE", until=until, hold=True)
-        upload, untouched = await store.begin(bucket, "u"), await store.new_object(other, "k")
+        upload = await store.begin(bucket, "u")
+        untouched = await store.new_object(other, "k")
         for milliseconds in (-1, 0, bucket.created):
             with refused(Reason.BUCKET_STATE):
                 await store.apply(AgeBucket, bucket=bucket.id, milliseconds=milliseconds)

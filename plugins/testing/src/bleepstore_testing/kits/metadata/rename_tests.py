@@ -53,7 +53,8 @@ class RenameTests(KitBase):
         """A multipart object keeps its ETag, parts and segments."""
         bucket, _ = await bucket_with_source(store)
         source = await store.new_multipart(bucket, "large", {"part-1": 10, "part-2": 10})
-        spans, parts = await store.spans(source), await store.engine.parts(source.segments or 0)
+        spans = await store.spans(source)
+        parts = await store.engine.parts(source.segments or 0)
         await rename(store, source, "new")
         renamed = await store.object(bucket, "new")
         assert (renamed.parts, renamed.etag, await store.spans(renamed)) == (2, source.etag, spans)
@@ -88,7 +89,9 @@ class RenameTests(KitBase):
         """Each of the eight conditions is decided by the command."""
         bucket, source = await bucket_with_source(store)
         await store.put(bucket, "new", etag="etag")
-        before, first, last = await store.everything(bucket), source.modified // 1000, store.now // 1000
+        before = await store.everything(bucket)
+        first = source.modified // 1000
+        last = store.now // 1000
         for side in ("condition", "source_condition"):
             for condition in (
                 RenameCondition(if_match=("other",)),

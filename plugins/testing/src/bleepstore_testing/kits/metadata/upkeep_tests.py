@@ -95,7 +95,8 @@ class UpkeepTests(KitBase):
     async def test_object_is_deleted_in_the_state_that_was_seen_alone(self, store: Store) -> None:
         """Lifecycle rules must not delete an object that a client has written since."""
         bucket = await store.make_bucket()
-        seen, now = await store.put(bucket, "k"), await store.put(bucket, "k")
+        seen = await store.put(bucket, "k")
+        now = await store.put(bucket, "k")
         with refused(Reason.IF_MATCH):
             await store.delete(bucket, "k", match={"seq": seen.seq})
         assert await store.delete(bucket, "k", match={"seq": now.seq})
@@ -202,7 +203,8 @@ class UpkeepTests(KitBase):
 
     async def test_holders_are_whatever_names_a_blob_now(self, store: Store) -> None:
         """Objects, their copies, segment lists, and parts of unfinished uploads."""
-        bucket, other = await store.make_bucket(), await store.make_bucket("other")
+        bucket = await store.make_bucket()
+        other = await store.make_bucket("other")
         await store.put(bucket, "k", blob="one")
         await store.put(bucket, "gone", blob="dropped")
         await store.delete(bucket, "gone")
@@ -355,7 +357,8 @@ class UpkeepTests(KitBase):
 
     async def test_events_of_other_buckets_are_not_kept_for_a_follower(self, store: Store) -> None:
         """Only buckets with a document ``notification`` count, unless another sink wants all events."""
-        plain, followed = await store.make_bucket("plain"), await store.make_bucket("followed")
+        plain = await store.make_bucket("plain")
+        followed = await store.make_bucket("followed")
         await store.apply(c.PutBucketDocument, bucket=followed.id, name="notification", body=b"x")
         await store.apply(c.FollowEvents, sinks=("kit",), followers=("kit",))
         for bucket in (plain, followed):
@@ -371,7 +374,8 @@ class UpkeepTests(KitBase):
 
     async def test_events_are_surplus_by_age_and_by_number(self, store: Store) -> None:
         """The stricter limit applies. Commands without an event do not count."""
-        bucket, surplus = await store.make_bucket(), store.engine.last_surplus_event
+        bucket = await store.make_bucket()
+        surplus = store.engine.last_surplus_event
         await store.apply(c.FollowEvents, sinks=("kit",))
         assert await surplus(before=store.now + 1, most=10) == 0
         seqs = []

@@ -169,7 +169,8 @@ class UploadTests(KitBase):
     async def test_uploads_of_one_key_are_independent(self, store: Store) -> None:
         """Wire trap 41: the upload that is completed last becomes the object."""
         bucket = await store.make_bucket()
-        first, second = await store.begin(bucket, "k"), await store.begin(bucket, "k")
+        first = await store.begin(bucket, "k")
+        second = await store.begin(bucket, "k")
         await store.part(first, 1, blob="of-first")
         await store.part(second, 1, blob="of-second")
         await store.complete(bucket, second, (1, 1))
@@ -180,7 +181,8 @@ class UploadTests(KitBase):
     async def test_uploads_expire_by_their_age(self, store: Store) -> None:
         """Wire trap 44: unfinished and completed uploads are returned, oldest first."""
         bucket = await store.make_bucket()
-        old, done = await store.begin(bucket, "a"), await store.begin(bucket, "b")
+        old = await store.begin(bucket, "a")
+        done = await store.begin(bucket, "b")
         await store.part(done, 1)
         await store.complete(bucket, done, (1, 1))
         young = await store.begin(bucket, "c")

@@ -24,7 +24,8 @@ from bleepstore_testing.kits.metadata.race_tests import outcomes
 
 async def listed(store: Store, bucket: BucketRecord) -> Usage:
     """The usage of a bucket, counted with a full listing."""
-    page, uploads = await store.listing(bucket), await store.uploads(bucket)
+    page = await store.listing(bucket)
+    uploads = await store.uploads(bucket)
     sizes = [entry.size for entry in page.entries if isinstance(entry, ObjectEntry)]
     parts = [
         part.size

@@ -246,7 +246,8 @@ class VersionTests(KitBase):
         await store.put(bucket, "k")
         set_tags = partial(store.put_document, bucket, "k", "tags", b"a=b")
         await set_tags(version=first.version)
-        below, latest = await store.find(bucket, "k", first.version), await store.object(bucket, "k")
+        below = await store.find(bucket, "k", first.version)
+        latest = await store.object(bucket, "k")
         assert below is not None
         assert (below.properties.tags, latest.properties.tags) == (b"a=b", None)
         marker = await delete(store, bucket, "k")

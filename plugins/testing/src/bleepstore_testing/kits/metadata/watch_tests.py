@@ -45,7 +45,8 @@ class WatchTests(KitBase):
 
     async def test_watched_events_stay_until_all_watchers_have_read_them(self, store: Store) -> None:
         """Numbers are consecutive, also after all events were deleted."""
-        bucket, other = await store.make_bucket(), await store.make_bucket("other")
+        bucket = await store.make_bucket()
+        other = await store.make_bucket("other")
         await store.put(bucket, "before")
         assert await watch(store, bucket, "slow") == 0
         await store.put(bucket, "a")

@@ -116,7 +116,8 @@ class CloudKit(StorageKit):
     @_without_name
     async def begin(self, native: NativeBackend, target: Target | None = None) -> NativeUpload:
         """Begin a multipart upload."""
-        name, target = new_name(), target or self.target()
+        name = new_name()
+        target = target or self.target()
         return NativeUpload(name=name, handle=await native.begin_upload(name, target), target=target)
 
     @_without_name

@@ -118,7 +118,8 @@ class StorageKit(ReadingTests):
         size: int | None = None,
     ) -> StagedBlob:
         """Begin a write, as the core does for this layout."""
-        name, target = name or new_name(), None
+        name = name or new_name()
+        target = None
         if storage.capabilities.layout is Layout.NATIVE:
             headers = {"content-type": "text/plain"}
             target = Target(bucket="kit", key=key or f"blobs/{name}", headers=headers, metadata={"a": "b"})
@@ -317,7 +318,8 @@ class StorageKit(ReadingTests):
     async def test_settled_and_discarded_writes_are_not_abandoned(
         self, make_backend: StorageFactory, storage: StorageBackend
     ) -> None:
-        kept, dropped = await self.stage(storage), await self.stage(storage)
+        kept = await self.stage(storage)
+        dropped = await self.stage(storage)
         for staged in (kept, dropped):
             await staged.write(b"x")
         await self.publish(kept)
