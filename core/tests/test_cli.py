@@ -49,10 +49,12 @@ def test_missing_command_prints_help_and_exits_with_2(run):
 def test_help_works_with_a_broken_configuration(run):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [no-such-plugin]}")
     code, out, err = run("--help")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert "serve" in out
     code, out, err = run("greet")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     text = (
         "bleepstore: bleepstore.yaml:1: plugins.disabled: no plugin is named 'no-such-plugin'; the plugins "
         "are "
@@ -126,7 +128,8 @@ def test_config_check_of_a_valid_file_exits_with_0(run):
 def test_config_accepts_the_file_with_and_without_its_option(run, action):
     Path("a.yaml").write_text("server: {port: 9100}")
     code, out, err = run("config", action, "a.yaml")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert "9100" in out or out == "a.yaml: ok\n"
     assert run("config", action, "--config", "a.yaml") == (code, out, err)
     both = "bleepstore: b.yaml and --config a.yaml: specify only one file\n"
@@ -176,7 +179,8 @@ def test_unreadable_file_is_reported_in_one_line(run, monkeypatch):
 def test_config_check_reports_default_keys_for_other_machines(run):
     Path("bleepstore.yaml").write_text("server: {host: 0.0.0.0}")
     code, out, err = run("config", "check")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert err.startswith(
         "bleepstore: bleepstore.yaml:1: server.host: 0.0.0.0 is reachable from other machines"
     )
@@ -194,7 +198,8 @@ def test_config_show_prints_current_values_without_secrets(run, monkeypatch):
     code, out, _ = run("config", "show")
     shown = yaml.safe_load(out)
     assert code == 0
-    assert (shown["server"]["port"], shown["server"]["workers"]) == (9100, 3)
+    assert shown["server"]["port"] == 9100
+    assert shown["server"]["workers"] == 3
     assert shown["auth"]["secret_key"] == "***"
     assert "s3cr3t" not in out
 
@@ -244,15 +249,18 @@ def test_import_accepts_only_a_source_if_the_file_sets_the_paths(run, empty_fold
     Path("pictures").mkdir()
     Path("pictures/cat.txt").write_text("meow")
     code, out, _ = run("import", "pictures", "--into", "photos", "--config", "c.yaml")
-    assert (code, out) == (0, "1 object, 0.0 MiB read, 1 imported: clean\n")
+    assert code == 0
+    assert out == "1 object, 0.0 MiB read, 1 imported: clean\n"
     code, _, err = run("import", "--config", "c.yaml", "picturs", "--into", "photos")
-    assert (code, "picturs" in err) == (2, True)
+    assert code == 2
+    assert "picturs" in err
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "a")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "b")
     with closed_port() as port:
         url = f"http://127.0.0.1:{port}"
         code, _, err = run("import", "--config", "c.yaml", "s3://old/", "--endpoint", url)
-    assert (code, url in err) == (2, True)
+    assert code == 2
+    assert url in err
     assert {path.name for path in empty_folder.iterdir()} == {"c.yaml", "own", "pictures"}
     assert Path("own/meta.db").exists()
 
@@ -290,7 +298,8 @@ def test_presign_refuses_in_one_line(run, arguments, message):
 @pytest.mark.parametrize("host", ["0.0.0.0", "::", "192.0.2.1", ""])
 def test_default_keys_are_refused_for_other_machines(run, host):
     code, out, err = run("serve", "data", "--host", host, "--port", "0")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert err.startswith(f"bleepstore: server.host: {host} is reachable from other machines")
     assert "BLEEPSTORE_AUTH_ACCESS_KEY" in err
     assert err.count("\n") == 1
@@ -306,7 +315,8 @@ def test_default_keys_are_refused_for_other_machines(run, host):
 )
 def test_invalid_option_is_reported_in_one_line(run, option, value, message):
     code, out, err = run("serve", "data", *(() if option == "--port" else ("--port", "0")), option, value)
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert err.startswith(f"bleepstore: {message}")
     assert err.count("\n") == 1
 
@@ -337,7 +347,8 @@ def test_taken_port_is_reported_in_one_line(run):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         code, out, err = run("serve", "data", "--port", str(port))
-        assert (code, out) == (2, "")
+        assert code == 2
+        assert out == ""
         assert err.startswith(f"bleepstore: 127.0.0.1:{port}: is already in use by another program")
         assert err.count("\n") == 1
     assert not Path("data").exists()

@@ -137,7 +137,9 @@ def test_every_command_without_a_store_names_the_remedy_and_creates_nothing(pars
     for name in on_store.keys() - needless:  # status then asks a server
         required = [action for action in on_store[name]._actions if action.required]
         code, output, errors = run(*name.split(), *["other"] * len(required))
-        assert (code, output, [*empty.iterdir()]) == (2, "", []), name
+        assert code == 2, name
+        assert output == "", name
+        assert [*empty.iterdir()] == [], name
         if name != "cluster export":  # its directory is the new one
             assert "--config" in errors, name
         if name.split()[0] not in ("cluster", "salvage"):
@@ -176,7 +178,8 @@ def test_bare_numbers_keep_their_unit_and_durations_are_rounded_up():
 )
 def test_presign_takes_an_optional_method_and_a_duration(run, empty, words, method):
     printed = json.loads(run("presign", *words.split(), "--json")[1])
-    assert (printed["method"], printed["expires_in"]) == (method, 7200)
+    assert printed["method"] == method
+    assert printed["expires_in"] == 7200
     assert re.search(r"/bucket/key\?.*X-Amz-Expires=7200", printed["url"])
 
 

@@ -55,7 +55,8 @@ def resolved(line):
 
 def error_of(run, line):
     code, out, err = run(*line.split())
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     return err.splitlines()[-1].partition("error: ")[2]
 
 
@@ -92,10 +93,8 @@ def test_alias_is_replaced_and_argument_is_kept(line, meaning):
 @pytest.mark.parametrize("name", ["ls", "rm", "lst", "create"])
 def test_data_directory_keeps_the_name_of_an_alias_or_a_slip(name):
     Path(name).mkdir()
-    assert (resolved(f"disks {name}"), resolved(f"backups {name}")) == (
-        f"disks list {name}",
-        f"backups list {name}",
-    )
+    assert resolved(f"disks {name}") == f"disks list {name}"
+    assert resolved(f"backups {name}") == f"backups list {name}"
 
 
 def test_alias_ignores_a_configuration_that_its_command_does_not_read(run):
@@ -150,7 +149,8 @@ def test_unknown_word_gets_its_hint(run, line, text):
 
 def test_user_key_with_an_action_names_the_right_forms(run):
     code, _, err = run("user", "key", "add", "kim", "--endpoint", "http://127.0.0.1:0")
-    assert (code, "user key has no action 'add'" in err) == (2, True)
+    assert code == 2
+    assert "user key has no action 'add'" in err
 
 
 @pytest.mark.parametrize("word", ["statue_", "restock", "salve", "plug"])

@@ -180,7 +180,8 @@ def test_address_without_an_installed_console_is_named_only_in_the_banner(launch
 
 def test_console_for_other_machines_is_refused_without_keys(run):
     code, out, err = run("serve", "data", "--port", "0", "--console-address", "0.0.0.0:0")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert err.startswith(
         "bleepstore: console.address: 0.0.0.0 is reachable from other machines, but no credentials"
     )

@@ -164,7 +164,8 @@ async def test_other_keys_and_unsigned_requests_are_accepted_from_any_address(tm
     reader = UserSettings(access_key="reader", secret_key=Secret("another"))
     async with site(tmp_path, auth=AuthSettings(users=(reader,))) as two:
         reply = await two.ask("GET", {"Via": "1.1 x"}, client=("10.0.0.1", 1), pair=("reader", "another"))
-        assert (reply.status_code, "default credentials" in reply.text) == (403, False)
+        assert reply.status_code == 403
+        assert "default credentials" not in reply.text
     async with site(tmp_path / "own", auth=AuthSettings(access_key=OWN[0], secret_key=Secret(OWN[1]))) as own:
         headers = {"Via": "1.1 x", "Origin": FOREIGN}
         endpoint = "http://s3.evil.example"

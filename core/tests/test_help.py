@@ -29,7 +29,8 @@ def test_help_lists_each_command_once_in_a_group(run):
 def test_commands_of_plugins_have_their_own_groups():
     specs = [CommandSpec(name="heat", help="100%"), CommandSpec(name="cool", help="", group="Kitchen")]
     listed = groups(help_pages.overview("", specs))
-    assert (listed["Plugin commands"], listed["Kitchen"]) == (["heat"], ["cool"])
+    assert listed["Plugin commands"] == ["heat"]
+    assert listed["Kitchen"] == ["cool"]
 
 
 @pytest.mark.parametrize(
@@ -38,13 +39,16 @@ def test_commands_of_plugins_have_their_own_groups():
 def test_help_is_also_a_command(run, command):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [no-such-plugin]}")
     code, out, err = run("help", *command)
-    assert (code, out, err) == (0, run(*command, "--help")[1], "")
+    assert code == 0
+    assert out == run(*command, "--help")[1]
+    assert err == ""
     assert out.startswith(" ".join(("usage: bleepstore", *command)))
 
 
 def test_help_of_unknown_command_names_the_nearest(run):
     code, _, err = run("help", "srve")
-    assert (code, "did you mean serve?" in err) == (2, True)
+    assert code == 2
+    assert "did you mean serve?" in err
 
 
 def test_version_is_also_a_command(run):
@@ -71,4 +75,5 @@ def test_command_of_a_missing_extra_says_how_to_install_it(monkeypatch):
 def test_command_of_a_disabled_extra_is_not_called_missing(run):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [raft]}")
     code, _, err = run("cluster", "status")
-    assert (code, "which is disabled" in err) == (2, True)
+    assert code == 2
+    assert "which is disabled" in err

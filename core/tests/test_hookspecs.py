@@ -178,7 +178,8 @@ async def test_dialects_are_chosen_by_name(serve):
 async def test_operations_are_rows_beside_the_built_in_ones(serve):
     async with serve(buckets=["bucket"]) as (_, client):
         reply = await client.get("/bucket?greeting")
-        assert (reply.status_code, reply.text) == (200, "hello from bucket")
+        assert reply.status_code == 200
+        assert reply.text == "hello from bucket"
         assert (await client.get("/absent?greeting")).status_code == 404
         del client.headers["authorization"]
         assert (await client.get("/bucket?greeting")).status_code == 403
@@ -231,7 +232,8 @@ async def test_signed_apis_act_with_the_rights_of_the_caller(serve):
         assert (await client.get("/_bleepstore/example/users")).text == "second\n"
         del client.headers["authorization"]
         refused = await client.get("/_bleepstore/example/users")
-        assert (refused.status_code, refused.headers["content-type"]) == (403, "text/plain")
+        assert refused.status_code == 403
+        assert refused.headers["content-type"] == "text/plain"
 
 
 async def test_metrics_are_added_to_those_of_the_server(serve):
@@ -322,12 +324,10 @@ async def test_event_sinks_get_what_changed(serve, tmp_path, monkeypatch):
                 assert (await client.put("/bucket/key", content=b"123")).status_code == 200
                 lines = journal.read_text().splitlines()
         event = json.loads(lines[0])
-        assert (event["name"], event["bucket"], event["key"], event["size"]) == (
-            "s3:ObjectCreated:Put",
-            "bucket",
-            "key",
-            3,
-        )
+        assert event["name"] == "s3:ObjectCreated:Put"
+        assert event["bucket"] == "bucket"
+        assert event["key"] == "key"
+        assert event["size"] == 3
 
 
 async def test_notification_targets_get_messages_about_their_buckets(serve, tmp_path):

@@ -25,7 +25,8 @@ def test_plugins_prints_the_install_command_that_a_501_refers_to(run, monkeypatc
 
 def test_plugins_lists_hooks_and_active_plugins(run):
     code, out, err = run("plugins")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     header, *rows = (line.split() for line in out.splitlines())
     assert header == ["NAME", "VERSION", "DISTRIBUTION", "ACTIVE", "REGISTERS"]
     table = {row[0]: row[1:] for row in rows}
@@ -49,7 +50,8 @@ def test_json_lists_a_renamed_plugin_under_both_names(run, monkeypatch, disabled
     entries = json.loads(run("plugins", "--json")[1])
     listed = {plugin["name"]: plugin for plugin in entries}
     assert listed["notify"] == {**listed["notifications"], "name": "notify", "renamed_to": "notifications"}
-    assert (listed["notify"]["active"], len(listed)) == (not disabled, len(entries))
+    assert listed["notify"]["active"] == (not disabled)
+    assert len(listed) == len(entries)
 
 
 def active(run) -> dict[str, bool]:
@@ -58,9 +60,11 @@ def active(run) -> dict[str, bool]:
 
 def test_plugins_are_disabled_by_configuration_and_by_variable(run, monkeypatch):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [upkeep]}")
-    assert (active(run)["upkeep"], active(run)["admin"]) == (False, True)
+    assert active(run)["upkeep"] is False
+    assert active(run)["admin"] is True
     monkeypatch.setenv("BLEEPSTORE_PLUGINS_DISABLED", "admin")
-    assert (active(run)["upkeep"], active(run)["admin"]) == (True, False)
+    assert active(run)["upkeep"] is True
+    assert active(run)["admin"] is False
 
 
 def test_unknown_disabled_plugin_is_reported_with_its_line(run, monkeypatch):
@@ -106,7 +110,8 @@ def run_with(site: Path, *command: str) -> subprocess.CompletedProcess[str]:
 @pytest.mark.parametrize(("name", "how", "reason"), BROKEN)
 def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, reason):
     done = run_with(distribution(name, plugin="broken", **how), "serve", "data", "--port", "0")
-    assert (done.returncode, done.stdout) == (2, "")
+    assert done.returncode == 2
+    assert done.stdout == ""
     remedy = "to start the server without it, set plugins.disabled: [broken]"
     assert done.stderr == f"bleepstore: plugin broken of {name}: {reason}; {remedy}\n"
     assert not Path("data").exists()
@@ -177,7 +182,9 @@ def test_command_from_functions_can_open_the_store(distribution):
         return [CommandSpec(name="heat", help="", configure=configure, run=run, store=True)]
 """
     done = run_with(distribution("ovens", body, requires_api="(1, 0)"), "heat", "DIR", "--to", "200")
-    assert (done.returncode, done.stdout, done.stderr) == (1, "200 DIR True\n", "")
+    assert done.returncode == 1
+    assert done.stdout == "200 DIR True\n"
+    assert done.stderr == ""
 
 
 @pytest.mark.full
@@ -192,7 +199,8 @@ def test_logged_warning_of_a_command_is_escaped(distribution):
         return [CommandSpec(name="heat", help="", configure=configure, run=run, store=True)]
 """
     done = run_with(distribution("ovens", body, requires_api="(1, 0)"), "heat", "DIR")
-    assert (done.returncode, done.stderr) == (0, "bleepstore: no blob of a\\nb\\x1b[2J\n")
+    assert done.returncode == 0
+    assert done.stderr == "bleepstore: no blob of a\\nb\\x1b[2J\n"
 
 
 @pytest.mark.full
@@ -243,6 +251,7 @@ def test_broken_plugin_can_be_disabled(distribution, monkeypatch):
 def test_two_plugins_with_one_name_are_listed_as_active(distribution):
     distribution("first", plugin="same")
     done = run_with(distribution("second", plugin="same"), "plugins")
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert re.findall(r"^same +1.2.3 +(\w+) +yes", done.stdout, re.MULTILINE) == ["first", "second"]
     assert "in plugins.disabled, second:same refers only to this one" in done.stdout

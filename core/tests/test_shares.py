@@ -58,7 +58,9 @@ async def test_spare_slot_is_only_for_an_account_that_holds_none():
     slots = Slots(1, spare=1)
     await slots.acquire("a")
     more, other, third = [await waiting_for(slots, account) for account in "abc"]
-    assert (more.done(), other.done(), third.done()) == (False, True, False)
+    assert not more.done()
+    assert other.done()
+    assert not third.done()
     slots.release("b")
     await third
     slots.release("a")
@@ -217,9 +219,11 @@ def test_rota_of_earlier_releases_takes_and_returns_accounts():
     for item in ("a1", "a2", "b1", "b2"):
         rota.add(item[0], item)
     rota.remove("b", "b1")
-    assert (rota.take(), rota.take()) == (("a", "a1"), None)
+    assert rota.take() == ("a", "a1")
+    assert rota.take() is None
     rota.give_back("a")
-    assert (rota.take(), rota.waiting()) == (("b", "b2"), ["a2"])
+    assert rota.take() == ("b", "b2")
+    assert rota.waiting() == ["a2"]
 
 
 def test_full_pool_takes_from_the_largest_account_and_then_from_the_largest_user():

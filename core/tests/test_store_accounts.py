@@ -237,7 +237,8 @@ async def test_finished_upload_of_an_old_store_answers_again(old):
             f"<Part><PartNumber>{part.number}</PartNumber><ETag>{part.etag}</ETag></Part>" for part in parts
         )
         status, answer = await client.complete("founder", "ledger", "parts", upload, body)
-        assert (status, found.etag in answer) == (200, True), answer
+        assert status == 200, answer
+        assert found.etag in answer, answer
         status, answer = await client.complete("founder", "ledger", "parts", upload, "")
         assert status == 400, answer
 

@@ -120,4 +120,5 @@ def test_salvage_refuses_a_new_store_inside_data_dir(run, template):
     shutil.copytree(template / "store", "store")
     Path("bleepstore.yaml").write_text("data_dir: store")
     code, _, err = run("salvage", "store/new")
-    assert (code, "which salvage does not change" in err) == (2, True)
+    assert code == 2
+    assert "which salvage does not change" in err

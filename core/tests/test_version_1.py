@@ -33,7 +33,8 @@ def test_record_is_made_and_read_by_single_properties(kind):
 
 def test_checksum_of_a_body_is_a_pair():
     algorithm, value = Checksum(algorithm="CRC32", value="AAAAAA==")
-    assert (algorithm, value) == ("CRC32", "AAAAAA==")
+    assert algorithm == "CRC32"
+    assert value == "AAAAAA=="
 
 
 def test_settings_have_the_cluster_section():

@@ -68,7 +68,8 @@ class Store:
 
     def __post_init__(self) -> None:
         self.filled = Filled(self.server, self.server.name, counts={FLAT.name: self.objects})
-        self.bucket, self.data = self.filled.bucket(FLAT), database(self.server).parent
+        self.bucket = self.filled.bucket(FLAT)
+        self.data = database(self.server).parent
         self.target = self.server.directory / "target"
         self.key = self.server.directory / "backup.key"
         self.chance = random.Random(self.objects)

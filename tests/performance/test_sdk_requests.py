@@ -117,7 +117,8 @@ def decode_chunks(body: bytes) -> tuple[bytes, int, str]:
 def test_request_on_the_wire_matches_the_name_of_its_row(name: str, tmp_path: Path) -> None:
     with recording(Authority.issue(tmp_path) if "HTTPS" in name else None) as recorder:
         result = recorder.receive(name)
-    assert (result["requests"], result["errors"]) == (1, 0), result["told"]
+    assert result["requests"] == 1, result["told"]
+    assert result["errors"] == 0, result["told"]
     [(method, headers, body)] = recorder.requests
     assert headers["Authorization"].startswith("AWS4-HMAC-SHA256 Credential=access/")
     assert method == name.partition(",")[0]
@@ -126,11 +127,13 @@ def test_request_on_the_wire_matches_the_name_of_its_row(name: str, tmp_path: Pa
     payload = headers["X-Amz-Content-Sha256"]
     checksums = {key.lower(): value for key, value in headers.items() if "checksum-crc" in key.lower()}
     if name == "PUT, signed hash and CRC32":
-        assert (len(body), payload) == (SIZE, hashlib.sha256(body).hexdigest())
+        assert len(body) == SIZE
+        assert payload == hashlib.sha256(body).hexdigest()
         assert checksums == {"x-amz-checksum-crc32": crc32(body)}
         return
     content, signatures, trailer = decode_chunks(body)
-    assert (len(content), checksums) == (SIZE, {})
+    assert len(content) == SIZE
+    assert checksums == {}
     expected = {
         "PUT, signed chunks": (SIGNED_CHUNKS, 4, ""),
         "PUT, signed chunks and trailing CRC32C": (
@@ -175,5 +178,7 @@ def test_upload_and_download_use_the_same_key_and_count_once() -> None:
 def test_wrong_reply_counts_as_error_and_is_not_retried(name: str, status: int, length: int) -> None:
     with recording(status=status, length=length) as recorder:
         result = recorder.receive(name, 3)
-    assert (result["requests"], result["errors"], len(recorder.requests)) == (0, 3, 3)
+    assert result["requests"] == 0
+    assert result["errors"] == 3
+    assert len(recorder.requests) == 3
     assert result["told"]

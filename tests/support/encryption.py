@@ -54,7 +54,8 @@ def refused(status, code, message=""):
     with pytest.raises(ClientError) as caught:
         yield caught
     reply = caught.value.response
-    assert (reply["ResponseMetadata"]["HTTPStatusCode"], reply["Error"]["Code"]) == (status, code), reply
+    assert reply["ResponseMetadata"]["HTTPStatusCode"] == status, reply
+    assert reply["Error"]["Code"] == code, reply
     assert message in reply["Error"]["Message"]
 
 

@@ -104,7 +104,8 @@ def check_versions(s3: Any, versions: Iterable[Version]) -> None:
     """Raises AssertionError, or an error of botocore."""
     for version in versions:
         reply = s3.get_object(**version.address)
-        assert (reply["Body"].read() == version.body, reply["ETag"]) == (True, version.etag), version[:3]
+        assert reply["Body"].read() == version.body, version[:3]
+        assert reply["ETag"] == version.etag, version[:3]
 
 
 class Command:

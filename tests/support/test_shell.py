@@ -41,7 +41,8 @@ def test_only_the_variables_of_the_suites_stay_and_installers_keep_the_proxy(iso
     variables, of_installers, in_home = isolated()
     assert not variables.keys() & {*KEYS, *PROXIES, *OTHERS}
     assert variables.items() >= OF_SUITES.items()
-    assert (in_home, Path(variables["HOME"]).exists()) == ([], False)
+    assert not Path(variables["HOME"]).exists()
+    assert in_home == []
     assert of_installers == {**PROXIES, "HOME": str(tmp_path), "XDG_CONFIG_HOME": "1"}
 
 

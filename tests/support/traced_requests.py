@@ -26,5 +26,6 @@ def traced_request(server: ServerProcess, **selection: object) -> dict[str, Any]
 
 def signature_cause(server: ServerProcess, **selection: object) -> str:
     request = traced_request(server, **selection)
-    assert (request["status"], request["error"]) == (403, "SignatureDoesNotMatch")
+    assert request["status"] == 403
+    assert request["error"] == "SignatureDoesNotMatch"
     return str(request["cause"])

@@ -41,4 +41,5 @@ async def test_minio_health_paths_work_without_a_bucket_named_minio(tmp_path):
 async def test_minio_admin_path_refers_to_our_api(tmp_path):
     async with serving(tmp_path) as client:
         reply = await client.put("/minio/admin/v3/add-user?accessKey=a")
-        assert (reply.status_code, "aws iam" in reply.json()["Message"]) == (501, True)
+        assert reply.status_code == 501
+        assert "aws iam" in reply.json()["Message"]

@@ -51,4 +51,5 @@ async def test_former_owner_does_not_see_keys_of_new_bucket(http: httpx.AsyncCli
         yield b""
 
     reply = await send(http, OTHER, "GET", f"{PREFIX}/buckets/shared/{call}", slow_body())
-    assert (reply.status_code, reply.json()["code"]) == (404, "NoSuchBucket")
+    assert reply.status_code == 404
+    assert reply.json()["code"] == "NoSuchBucket"

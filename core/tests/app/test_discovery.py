@@ -65,7 +65,9 @@ def test_built_in_plugins_use_entry_points():
 def test_inventory_contains_distribution_version_and_hooks(distribution, found):
     distribution("shop-one", BACKEND.format(name="one"), plugin="one")
     (one,) = discover(found=found()).inventory
-    assert (one.name, one.distribution, one.version) == ("one", "shop-one", "1.2.3")
+    assert one.name == "one"
+    assert one.distribution == "shop-one"
+    assert one.version == "1.2.3"
     assert one.registers == ("storage_backends",)
     assert one.active
 
@@ -104,7 +106,8 @@ def test_plugin_can_be_a_module(distribution, found):
 def test_disabled_plugin_is_listed_and_not_imported(distribution, found):
     distribution("shop-loud", module="raise RuntimeError('imported')")
     (one,) = discover(["shop_loud"], found=found()).inventory
-    assert (one.active, one.registers) == (False, ())
+    assert one.active is False
+    assert one.registers == ()
     assert "shop_loud" not in sys.modules
 
 
@@ -127,7 +130,9 @@ def test_two_plugins_with_the_same_name_are_loaded_and_disabled_separately(distr
         hook = discover(disabled, found=found()).manager.hook
         return sorted(spec.name for specs in hook.bleepstore_storage_backends() for spec in specs)
 
-    assert (backends(), backends("shop-one:same"), backends("same")) == (["one", "two"], ["two"], [])
+    assert backends() == ["one", "two"]
+    assert backends("shop-one:same") == ["two"]
+    assert backends("same") == []
 
 
 def test_misspelt_hook_is_refused_with_suggestion(distribution, found):
@@ -381,7 +386,8 @@ def test_lenient_discovery_omits_unusable_plugins_and_reports_why(distribution, 
             plugins.manager.hook.bleepstore_storage_backends,
         )
     )
-    assert (commands, backends) == (["greet"], ["tape"])
+    assert commands == ["greet"]
+    assert backends == ["tape"]
 
 
 def test_error_of_plugin_with_built_in_name_says_how_to_disable_only_it(distribution, found):

@@ -102,7 +102,8 @@ async def test_failing_stop_hook_is_logged_and_other_plugins_are_stopped(tmp_pat
     plugins.manager.register(other, "another")
     async with started(create_app(settings(tmp_path), plugins)):
         pass
-    assert (plugin.stopped, other.stopped) == (1, 1)
+    assert plugin.stopped == 1
+    assert other.stopped == 1
     assert "plugin extra: bleepstore_stop failed: RuntimeError: stop is broken" in caplog.text
     async with started(create_app(settings(tmp_path))):
         pass

@@ -168,7 +168,8 @@ def test_plugin_with_the_command_of_a_disabled_feature_gets_a_notice(install):
 def test_command_of_a_feature_needs_no_valid_configuration_for_its_help(run, empty_folder, command):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [unknown]}")
     code, out, err = run(*command, "--help")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert out.startswith(f"usage: bleepstore {' '.join(command)}")
 
 
@@ -200,4 +201,5 @@ async def test_feature_that_cannot_be_imported_can_be_disabled(broken_websites, 
 def test_commands_work_with_a_feature_that_cannot_be_imported(broken_websites, run, empty_folder):
     for command in ("undo", "backup"):
         code, out, _ = run(command, "--help")
-        assert (code, out.split()[:3]) == (0, ["usage:", "bleepstore", command])
+        assert code == 0
+        assert out.split()[:3] == ["usage:", "bleepstore", command]

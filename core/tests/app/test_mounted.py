@@ -103,7 +103,8 @@ def test_presigned_urls_and_forms(endpoint, s3, signature):
     form = signing.generate_presigned_post("photos", "by-form")
     assert form["url"] == f"{endpoint}/photos"
     reply = httpx.post(form["url"], data=form["fields"], files={"file": b"2"})
-    assert (reply.status_code, reply.headers["location"]) == (204, f"{endpoint}/photos/by-form")
+    assert reply.status_code == 204
+    assert reply.headers["location"] == f"{endpoint}/photos/by-form"
 
 
 def test_urls_and_requests_of_the_command_line(endpoint, s3):
@@ -148,7 +149,8 @@ def test_request_to_application_that_cannot_start_gets_503_and_reason_is_logged(
     (tmp_path / "file").touch()
     with served(below_s3(store_in(tmp_path / "file"))) as address:
         reply = httpx.get(f"{address}/s3/")
-    assert (reply.status_code, "ServiceUnavailable" in reply.text) == (503, True)
+    assert reply.status_code == 503
+    assert "ServiceUnavailable" in reply.text
     assert "the application cannot start: " in caplog.text
 
 

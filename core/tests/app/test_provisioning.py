@@ -109,7 +109,8 @@ async def test_configured_quota_of_user_applies_to_all_its_buckets_together(tmp_
         await app.start()
         used = await app.services.metadata.usage("user")
         await app.stop()
-        assert (used.max_bytes, used.max_objects) == (quota, None)
+        assert used.max_bytes == quota
+        assert used.max_objects is None
 
 
 @pytest.mark.full
@@ -174,7 +175,8 @@ async def test_start_keeps_changes_made_with_the_api(start: Any) -> None:
         bucket = await client.services.metadata.bucket("images")
         assert not bucket.documents & {"policy", "cors"}
         used = await client.services.metadata.usage(bucket.owner, bucket.id)
-        assert (used.max_bytes, used.max_objects) == (20, 7)
+        assert used.max_bytes == 20
+        assert used.max_objects == 7
 
 
 async def test_bucket_removed_from_the_configuration_is_unchanged(start: Any) -> None:

@@ -278,4 +278,5 @@ async def test_website_host_answers_501_if_the_feature_is_not_installed(tmp_path
     async with app.lifespan(), httpx.AsyncClient(transport=httpx.ASGITransport(app)) as client:
         for path in ("/", "/site/k", "/_bleepstore/health/live"):
             reply = await client.get(f"http://www.example{path}")
-            assert (reply.status_code, "bleepstore-features" in reply.text) == (501, True)
+            assert reply.status_code == 501
+            assert "bleepstore-features" in reply.text

@@ -47,7 +47,6 @@ class Rounds:
 
 @asynccontextmanager
 async def measured_rounds() -> AsyncIterator[Rounds]:
-    # type: ignore[attr-defined]
     rounds = Rounds()
     run_once = base_events.BaseEventLoop._run_once
 
@@ -221,5 +220,6 @@ async def test_page_of_details_reads_only_its_own_users(app: App, monkeypatch: p
     monkeypatch.setattr(UserRecord, "load", load := Mock(wraps=UserRecord.load))
     call = b"Version=2010-05-08&Action=GetAccountAuthorizationDetails&MaxItems=2&Marker=user/user-29"
     page = await send(app, "POST", "/", call, SigV4Auth)
-    assert (page.count(b"<UserName>user-3"), b"<Marker>user/user-31<" in page) == (2, True)
+    assert page.count(b"<UserName>user-3") == 2
+    assert b"<Marker>user/user-31<" in page
     assert load.call_count == 3

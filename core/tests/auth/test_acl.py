@@ -262,7 +262,8 @@ def test_stored_acl_with_unknown_version_is_refused() -> None:
 
 def test_grant_to_a_removed_account_is_still_listed(accounts: Any) -> None:
     found = acl.to_document(Acl("gone", (Grant("gone too", "READ"),)), accounts)
-    assert (found.owner.id, found.owner.display_name) == ("gone", None)
+    assert found.owner.id == "gone"
+    assert found.owner.display_name is None
     assert found.grants[0].grantee.id == "gone too"
 
 

@@ -328,7 +328,8 @@ def test_all_conditions_must_hold_and_any_of_their_values(decide):
 def test_unsupported_policy_element_is_refused(accounts, changes):
     with pytest.raises(S3Error) as caught:
         check(document(statement(**changes)), BUCKET, accounts)
-    assert (caught.value.code, caught.value.status) == ("MalformedPolicy", 400)
+    assert caught.value.code == "MalformedPolicy"
+    assert caught.value.status == 400
 
 
 @pytest.mark.parametrize(

@@ -49,9 +49,13 @@ def test_answers_about_a_prefix_hold_for_its_keys(parts, prefix, rest):
 
 def test_special_character_is_not_a_wildcard_for_prefixes_and_keys():
     star, folder = (PatternSet((pattern_of(text),)) for text in ("b${*}", "b/${*}${?}/*"))
-    assert (star.has_keys(), star.has_prefix("b*"), star.patterns[0].fixed) == (False, False, True)
-    assert (folder.has_prefix("b/*?/"), folder.touches_prefix("b/*")) == (True, True)
-    assert (folder.touches_prefix("b/*a"), folder.patterns[0].fixed) == (False, False)
+    assert star.has_keys() is False
+    assert star.has_prefix("b*") is False
+    assert star.patterns[0].fixed is True
+    assert folder.has_prefix("b/*?/") is True
+    assert folder.touches_prefix("b/*") is True
+    assert folder.touches_prefix("b/*a") is False
+    assert folder.patterns[0].fixed is False
 
 
 def test_dollar_does_not_begin_a_variable():

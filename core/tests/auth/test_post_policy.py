@@ -116,7 +116,8 @@ def test_post_policy_has_the_content_length_range():
 def test_unreadable_policy_is_an_invalid_policy_document(policy):
     with pytest.raises(S3Error) as caught:
         read_policy(policy)
-    assert (caught.value.code, caught.value.status) == ("InvalidPolicyDocument", 400)
+    assert caught.value.code == "InvalidPolicyDocument"
+    assert caught.value.status == 400
 
 
 @pytest.mark.ci

@@ -26,7 +26,8 @@ async def test_form_signature_covers_the_bytes_of_its_policy(accounts, ask, poli
     authenticator = SignatureV2(accounts, headers=False)
     fields = {**THIRD, "policy": policy, "signature": signed(policy)}
     identity = await authenticator.authenticate_form(ask("POST", "/b"), fields)
-    assert (identity.access_key, identity.signature) == ("third", "AWS")
+    assert identity.access_key == "third"
+    assert identity.signature == "AWS"
     with pytest.raises(S3Error, match="SignatureDoesNotMatch"):
         await authenticator.authenticate_form(ask("POST", "/b"), {**fields, "policy": policy + "\u4e2d"})
 
@@ -85,7 +86,8 @@ async def test_url_that_expired_or_has_no_expiry_is_denied(accounts, ask, expire
     authenticator = SignatureV2(accounts, headers=False)
     with pytest.raises(S3Error) as caught:
         await authenticator.authenticate(presigned(ask, expires))
-    assert (caught.value.code, caught.value.status) == ("AccessDenied", 403)
+    assert caught.value.code == "AccessDenied"
+    assert caught.value.status == 403
     assert caught.value.message.startswith(message)
     assert await authenticator.authenticate(presigned(ask, "1369353601")) is not None
 

@@ -45,7 +45,8 @@ async def test_form_signed_over_seven_days_ago_is_denied(
 ) -> None:
     with pytest.raises(S3Error) as caught:
         await authenticator.authenticate_form(ask("POST", "/b", now=now), fields("20130524T000000Z"))
-    assert (caught.value.code, caught.value.message) == ("AccessDenied", message)
+    assert caught.value.code == "AccessDenied"
+    assert caught.value.message == message
 
 
 @pytest.mark.parametrize("date", ["yesterday", "20131399T000000Z", "\u0662\u0660130524"])

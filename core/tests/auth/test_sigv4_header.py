@@ -89,7 +89,8 @@ async def test_request_for_a_wrong_region_is_told_the_right_one(accounts: Any, a
     """Wire trap 16"""
     authenticator = SignatureV4(accounts, "eu-west-3")
     error = await refusal(authenticator, ask("GET", "/b/k", signed("GET", "/b/k")))
-    assert (error.code, error.status) == ("AuthorizationHeaderMalformed", 400)
+    assert error.code == "AuthorizationHeaderMalformed"
+    assert error.status == 400
     assert error.elements["Region"] == "eu-west-3"
     assert error.headers["x-amz-bucket-region"] == "eu-west-3"
     assert "the region 'us-east-1' is wrong; expecting 'eu-west-3'" in error.message
@@ -116,7 +117,8 @@ async def test_clock_skew_of_at_most_15_minutes_is_accepted(
     assert await authenticator.authenticate(ask("GET", "/b/k", headers, now=NOW + late))
     further = late + (1 if late > 0 else -1)
     error = await refusal(authenticator, ask("GET", "/b/k", headers, now=NOW + further))
-    assert (error.code, error.status) == ("RequestTimeTooSkewed", 403)
+    assert error.code == "RequestTimeTooSkewed"
+    assert error.status == 403
     assert error.elements["MaxAllowedSkewMilliseconds"] == "900000"
 
 
@@ -165,7 +167,8 @@ async def test_unsigned_amz_header_is_denied(authenticator: Any, ask: Any, signe
     """Wire trap 47"""
     headers = {**signed("PUT", "/b/k"), name: "v"}
     error = await refusal(authenticator, ask("PUT", "/b/k", headers))
-    assert (error.code, error.status) == ("AccessDenied", 403)
+    assert error.code == "AccessDenied"
+    assert error.status == 403
     assert error.elements["HeadersNotSigned"] == name
 
 
@@ -222,7 +225,8 @@ async def test_session_token_is_an_invalid_token(
     else:
         x = ask("GET", presigned("GET", "/b/k?X-Amz-Security-Token=FwoG"), {"Host": "localhost"})
     error = await refusal(authenticator, x)
-    assert (error.code, error.status) == ("InvalidToken", 400)
+    assert error.code == "InvalidToken"
+    assert error.status == 400
 
 
 async def test_empty_session_token_is_ignored(authenticator: Any, ask: Any, signed: Any) -> None:

@@ -35,9 +35,13 @@ async def test_url_is_valid_from_the_clock_skew_to_its_last_second(
     for now in (NOW - SKEW, NOW, NOW + 60_000):
         assert await authenticator.authenticate(ask("GET", target, HOST, now=now))
     early = await refusal(authenticator, ask("GET", target, HOST, now=NOW - SKEW - 1))
-    assert (early.code, early.status, early.message) == ("AccessDenied", 403, "Request is not yet valid")
+    assert early.code == "AccessDenied"
+    assert early.status == 403
+    assert early.message == "Request is not yet valid"
     late = await refusal(authenticator, ask("GET", target, HOST, now=NOW + 60_001))
-    assert (late.code, late.status, late.message) == ("AccessDenied", 403, "Request has expired")
+    assert late.code == "AccessDenied"
+    assert late.status == 403
+    assert late.message == "Request has expired"
     assert late.elements["X-Amz-Expires"] == "60"
     assert late.elements["Expires"] == "2013-05-24T00:01:00.000Z"
 
@@ -63,7 +67,8 @@ async def test_expiry_out_of_range_is_refused(
 ) -> None:
     """Wire trap 14"""
     error = await refusal(authenticator, ask("GET", presigned("GET", "/b/k", expires=expires), HOST))
-    assert (error.code, error.status) == ("AuthorizationQueryParametersError", 400)
+    assert error.code == "AuthorizationQueryParametersError"
+    assert error.status == 400
     assert error.message.startswith(f"X-Amz-Expires {message}")
 
 
@@ -73,7 +78,9 @@ async def test_url_with_an_expiry_of_zero_seconds_has_expired(
     authenticator: Any, ask: Any, presigned: Any, expires: str, now: int
 ) -> None:
     error = await refusal(authenticator, ask("GET", presigned("GET", "/b/k", expires=expires), HOST, now=now))
-    assert (error.code, error.status, error.message) == ("AccessDenied", 403, "Request has expired")
+    assert error.code == "AccessDenied"
+    assert error.status == 403
+    assert error.message == "Request has expired"
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -160,7 +167,8 @@ async def test_unsigned_amz_header_beside_a_url_is_refused(
 ) -> None:
     """Wire traps 14, 47"""
     error = await refusal(authenticator, ask("PUT", presigned("PUT", "/b/k"), {**HOST, name: "v"}))
-    assert (error.code, error.elements["HeadersNotSigned"]) == ("AccessDenied", name)
+    assert error.code == "AccessDenied"
+    assert error.elements["HeadersNotSigned"] == name
 
 
 async def test_query_parameter_does_not_replace_a_signed_header(
@@ -222,7 +230,8 @@ async def test_signature_version_2_is_refused_with_a_hint(authenticator: Any, as
     """Wire trap 55"""
     x = ask("GET", "/b/k?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=c2lnbmF0dXJl&Expires=1", HOST)
     error = await refusal(authenticator, x)
-    assert (error.code, error.status) == ("InvalidRequest", 400)
+    assert error.code == "InvalidRequest"
+    assert error.status == 400
     assert error.message.endswith("Please use AWS4-HMAC-SHA256.")
     assert "signature_version='s3v4'" in error.__notes__[0]
     assert "c2lnbmF0dXJl" not in error.__notes__[0]

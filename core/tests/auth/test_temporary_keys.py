@@ -64,8 +64,11 @@ def verdict(authenticator: Any, ask: Any, signed: Any, presigned: Any) -> Any:
 async def test_identity_of_a_session_has_its_parent_and_its_policy(verdict: Any) -> None:
     keys = session()
     identity = await verdict(keys)
-    assert (identity.access_key, identity.account.display_name, identity.expires) == ("second", "second", END)
-    assert (identity.session.name, identity.session.access_key) == ("job", keys.access_key)
+    assert identity.access_key == "second"
+    assert identity.account.display_name == "second"
+    assert identity.expires == END
+    assert identity.session.name == "job"
+    assert identity.session.access_key == keys.access_key
     assert identity.limits == ((PolicyText("the session policy", POLICY),),)
     assert keys.token.reveal() not in repr(identity)
 

@@ -78,7 +78,9 @@ async def test_headers_of_interim_replies_and_bytes_after_the_reply_are_ignored(
     second = b"HTTP/1.1 500 Second\r\ncontent-length: 1\r\n\r\nx"
     async with answering(b"HTTP/1.1 103 Hints\r\nlink: x\r\n\r\n" + final + second) as client:
         reply = await client.request("GET", "/")
-        assert (reply.status, reply.reason, await reply.read()) == (200, "OK", b"ok")
+        assert reply.status == 200
+        assert reply.reason == "OK"
+        assert await reply.read() == b"ok"
     assert reply.headers == {"a": "", "b": "\x01ä, 2", "content-length": "2"}
 
 
@@ -124,7 +126,8 @@ async def test_reason_of_a_refused_upload_is_read_after_the_connection_was_reset
         with pytest.raises(ClientError) as raised:
             await client.put_object("box", "key", body(), length=8 * MIB + 1000)
         server.join()
-    assert (raised.value.status, raised.value.code) == (403, "QuotaExceeded")
+    assert raised.value.status == 403
+    assert raised.value.code == "QuotaExceeded"
 
 
 @pytest.mark.parametrize(

@@ -56,7 +56,8 @@ async def test_odd_keys_are_stored_listed_read_and_deleted(client: Client) -> No
 async def test_access_key_that_no_header_can_have_is_refused(client: Client, access_key: str) -> None:
     with pytest.raises(ClientError) as caught:
         await Client(client.transport, access_key, Secret("test")).list_buckets()
-    assert (caught.value.status, caught.value.code) == (403, "InvalidAccessKeyId")
+    assert caught.value.status == 403
+    assert caught.value.code == "InvalidAccessKeyId"
 
 
 async def test_empty_key_does_not_name_the_bucket(client: Client) -> None:
@@ -75,14 +76,17 @@ async def test_listing_in_pages_has_each_folder_and_object_once(client: Client) 
         page = await client.list_objects("box", delimiter="/", after=after, limit=1)
         found += [*page.folders, *(entry.key for entry in page.objects)]
         after = page.following
-    assert (found, after) == (["a/", "b", "c/", "d"], "")
+    assert found == ["a/", "b", "c/", "d"]
+    assert after == ""
 
 
 async def test_metadata_in_unicode_comes_back(client: Client) -> None:
     headers = {"Content-Type": "text/plain", "x-amz-meta-title": "Käse 日本"}
     await client.put_object("box", "key", b"text", headers=headers)
     found = await client.head_object("box", "key")
-    assert (found.size, found.content_type, found.metadata) == (4, "text/plain", {"title": "Käse 日本"})
+    assert found.size == 4
+    assert found.content_type == "text/plain"
+    assert found.metadata == {"title": "Käse 日本"}
 
 
 async def test_multipart_upload_creates_the_object(client: Client) -> None:
@@ -127,7 +131,8 @@ async def test_refused_request_raises_the_error_of_the_server(client: Client) ->
     for call, status, code in calls:
         with pytest.raises(ClientError) as raised:
             await call
-        assert (raised.value.status, raised.value.code) == (status, code)
+        assert raised.value.status == status
+        assert raised.value.code == code
 
 
 @pytest.mark.parametrize(
@@ -140,7 +145,8 @@ async def test_wrong_keys_raise_the_error_of_the_server(
     stranger = Client(client.transport, keys[0], Secret(keys[1]))
     with pytest.raises(ClientError) as raised:
         await stranger.list_buckets()
-    assert (raised.value.status, raised.value.code) == (403, code)
+    assert raised.value.status == 403
+    assert raised.value.code == code
 
 
 async def test_refused_upload_ends_before_its_body_is_sent(client: Client) -> None:

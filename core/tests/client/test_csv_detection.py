@@ -34,7 +34,9 @@ from bleepstore.client.queries import request_document
 )
 def test_layout_is_detected_and_guesses_are_named(text, delimiter, skip_lines, assumed):
     source = detect_format("a.csv", "", text.encode())
-    assert (source.delimiter, source.skip_lines, source.assumed) == (delimiter, skip_lines, assumed)
+    assert source.delimiter == delimiter
+    assert source.skip_lines == skip_lines
+    assert source.assumed == assumed
 
 
 @pytest.mark.parametrize(
@@ -54,12 +56,15 @@ def test_layout_is_detected_and_guesses_are_named(text, delimiter, skip_lines, a
 )
 def test_encoding_is_detected_also_in_gzip(words, encoding, is_assumed):
     source = detect_format("a.csv.gz", "", gzip.compress(f"a;b\n{words}".encode(encoding)))
-    assert (source.encoding, source.delimiter, bool(source.assumed)) == (encoding, ";", is_assumed)
+    assert source.encoding == encoding
+    assert source.delimiter == ";"
+    assert bool(source.assumed) == is_assumed
 
 
 def test_charset_of_the_content_type_is_certain():
     source = detect_format("a", "text/csv; charset=KOI8-R", "a;Омск".encode("koi8-r"))
-    assert (source.encoding, source.assumed) == ("koi8-r", ())
+    assert source.encoding == "koi8-r"
+    assert source.assumed == ()
 
 
 def test_character_that_the_sample_cuts_is_still_utf8():

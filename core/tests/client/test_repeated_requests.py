@@ -81,7 +81,8 @@ async def test_idle_connection_with_a_reply_is_not_used(status, repeats_writes):
         peer.connections[0].write(reply(status))
         await async_wait_for(lambda: transport._idle[0]._reader._buffer)
         assert await put(transport, b"second") == 200
-    assert (peer.accepted, len(peer.connections)) == ([b"first", b"second"], 2)
+    assert len(peer.connections) == 2
+    assert peer.accepted == [b"first", b"second"]
 
 
 @pytest.mark.parametrize("repeats_writes", [True, False])
@@ -90,7 +91,8 @@ async def test_request_that_crosses_a_408_is_repeated_on_a_new_connection(repeat
         await put(transport, b"first")
         peer.refusals = [408]
         assert await put(transport, b"second") == 200
-    assert (peer.accepted, len(peer.connections)) == ([b"first", b"second"], 2)
+    assert len(peer.connections) == 2
+    assert peer.accepted == [b"first", b"second"]
 
 
 async def test_408_on_a_new_connection_is_the_reply():
@@ -98,7 +100,8 @@ async def test_408_on_a_new_connection_is_the_reply():
         peer.refusals = [408]
         assert await put(transport, b"first") == 408
         assert await put(transport, b"second") == 200
-    assert (peer.accepted, len(peer.connections)) == ([b"second"], 2)
+    assert len(peer.connections) == 2
+    assert peer.accepted == [b"second"]
 
 
 @pytest.mark.parametrize("repeats_writes", [True, False])
@@ -125,4 +128,5 @@ async def test_stream_that_was_read_before_a_417_is_not_repeated(monkeypatch):
         peer.refusals = [417]
         peer.refuses_late = True
         assert [await put(transport, LARGE, streamed=True) for _ in range(2)] == [417, 200]
-    assert (peer.expectations, peer.accepted) == ([True, False], [LARGE])
+    assert peer.expectations == [True, False]
+    assert peer.accepted == [LARGE]

@@ -115,7 +115,8 @@ def test_doubtful_setting_gets_one_warning(capsys, text, warning):
 def test_time_of_day_needs_no_quotes_and_means_daily(at):
     configure(f"backup:\n  to: file:///mnt/b\n  key_file: k\n  at: {at}\n")
     section = pickle.loads(pickle.dumps(configuration(None, environ={})[0].settings)).sections["backup"]
-    assert (section.at, str(section.every)) == (at.strip("'"), "1d")
+    assert str(section.every) == "1d"
+    assert section.at == at.strip("'")
 
 
 @pytest.mark.parametrize(

@@ -114,10 +114,10 @@ def test_start_without_the_database_of_existing_objects_is_refused(run, work, mo
     Path("other").mkdir()
     monkeypatch.chdir("other")
     code, _, error = run("import", "../pictures", "--into", "photos", "--config", str(work / "c.yaml"))
-    assert (code, error) == (
-        2,
+    assert code == 2
+    assert error == (
         f"bleepstore: metadata.sqlite.path: {work}/disk/blobs has objects but no metadata.db: set it to the "
-        "database for these objects\n",
+        "database for these objects\n"
     )
     assert "metadata.db" not in files("../disk/blobs")
 

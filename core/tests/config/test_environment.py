@@ -65,9 +65,11 @@ def test_settings_are_read_from_the_files_that_variables_name(load_text, tmp_pat
         environ[f"{name}_FILE"] = str(tmp_path / name)
     loaded = load_text("server: {port: 1}", environ=environ)
     settings = loaded.settings
-    assert (settings.auth.access_key, settings.auth.secret_key.reveal()) == ("team", "from a file")
+    assert settings.auth.access_key == "team"
+    assert settings.auth.secret_key.reveal() == "from a file"
     assert [user.access_key for user in settings.auth.users] == ["alice"]
-    assert (settings.server.port, settings.server.domains) == (9100, ("a", "b"))
+    assert settings.server.port == 9100
+    assert settings.server.domains == ("a", "b")
     assert str(settings.sections["storage.local"].root_dir) == "/srv/objects"
     assert disabled_plugins(None, environ).names == ("transfer",)
     assert loaded.warnings == ()
@@ -81,7 +83,8 @@ def test_docker_secrets_are_read_by_path_or_name(load_text, tmp_path, monkeypatc
     (tmp_path / "password").write_text("secret\n")
     environ = {"MINIO_ROOT_USER_FILE": "user", "MINIO_ROOT_PASSWORD_FILE": str(tmp_path / "password")}
     auth = load_text(environ=environ).settings.auth
-    assert (auth.access_key, auth.secret_key.reveal()) == ("team", "secret")
+    assert auth.access_key == "team"
+    assert auth.secret_key.reveal() == "secret"
     assert load_text(environ={**environ, **pair()}).settings.auth.secret_key.reveal() == "s"
 
 
@@ -127,7 +130,8 @@ def test_white_space_at_the_end_of_keys_in_a_file_is_removed_with_a_warning(load
     )
     loaded = load_text(text)
     auth = loaded.settings.auth
-    assert (auth.access_key, auth.users[0].secret_key.reveal()) == ("team", "t")
+    assert auth.access_key == "team"
+    assert auth.users[0].secret_key.reveal() == "t"
     first, second = loaded.warnings
     assert first.startswith("c.yaml:2: auth.access_key: trailing whitespace")
     assert second.startswith("c.yaml:5: auth.users[0].secret_key: trailing whitespace")

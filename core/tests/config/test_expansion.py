@@ -67,17 +67,28 @@ def test_values_of_every_type_are_expanded(load_text, tmp_path):
     loaded = load_text(EVERY_TYPE, environ=ENVIRON)
     settings = loaded.settings
     server = loaded.settings.server
-    assert (server.port, server.workers, server.http, server.trust_forwarded_host) == (9100, 3, "asgi", True)
-    assert (server.domains, server.trusted_proxies) == (("a.example", "b.example"), ("10.0.0.1", "10.0.0.2"))
+    assert server.port == 9100
+    assert server.workers == 3
+    assert server.http == "asgi"
+    assert server.trust_forwarded_host is True
+    assert server.domains == ("a.example", "b.example")
+    assert server.trusted_proxies == ("10.0.0.1", "10.0.0.2")
     assert server.websites == {"www.example": "photos"}
-    assert (settings.console.enabled, settings.lifecycle.day, settings.metrics.token) == (False, 10_000, None)
-    assert (settings.auth.access_key, settings.auth.secret_key.reveal()) == ("12345", SECRET)
+    assert settings.console.enabled is False
+    assert settings.lifecycle.day == 10_000
+    assert settings.metrics.token is None
+    assert settings.auth.access_key == "12345"
+    assert settings.auth.secret_key.reveal() == SECRET
     assert settings.auth.users[0].secret_key.reveal() == SECRET
     assert settings.sections["storage.local"].root_dir == tmp_path / "objects"
     assert settings.notifications.targets["hook"].options.url.reveal() == ENVIRON["HOOK"]
     name, images = settings.buckets
-    assert (name, images.quota, images.max_objects, images.public) == ("photos", 2048, 9100, "read")
-    assert (settings.sources["server.port"], loaded.warnings) == ("c.yaml:3 (${PORT})", ())
+    assert name == "photos"
+    assert images.quota == 2048
+    assert images.max_objects == 9100
+    assert images.public == "read"
+    assert settings.sources["server.port"] == "c.yaml:3 (${PORT})"
+    assert loaded.warnings == ()
     assert "hunter2" not in show(settings) + repr(settings)
 
 
@@ -127,7 +138,8 @@ def test_section_of_an_absent_plugin_needs_no_variables(load_text, choices):
 )
 def test_only_a_whole_value_is_expanded_once(load_text, written, value, warnings):
     loaded = load_text(f"auth: {{email: '{written}'}}", environ={"A": "${B}", "B": "b", "a": "a"})
-    assert (loaded.settings.auth.email, len(loaded.warnings)) == (value, warnings)
+    assert loaded.settings.auth.email == value
+    assert len(loaded.warnings) == warnings
     assert load_text(show(loaded.settings)).settings.auth.email == value
 
 

@@ -76,4 +76,6 @@ def test_command_parses_its_file_once(tmp_path, monkeypatch):
     (path := tmp_path / "c.yaml").write_text("plugins: {disabled: [select]}\nserver: {port: 1234}")
     monkeypatch.setattr(libyaml_loader, "composed", composed := Mock(wraps=libyaml_loader.composed))
     loaded, _ = configuration(path, str(tmp_path / "data"), environ={})
-    assert (loaded.settings.server.port, loaded.path, composed.call_count) == (1234, path, 1)
+    assert loaded.settings.server.port == 1234
+    assert loaded.path == path
+    assert composed.call_count == 1

@@ -74,7 +74,8 @@ def test_config_check_with_unusable_root_key_fails(capsys, content, mode, cause)
     Path("f").chmod(mode)
     assert main(["config", "check", "c.yaml"]) == 2
     error = capsys.readouterr().err
-    assert (cause in error, "hunter2" in error) == (True, False)
+    assert cause in error
+    assert "hunter2" not in error
 
 
 def test_files_that_the_server_creates_can_be_missing(load_text):

@@ -41,7 +41,8 @@ def test_target_has_the_settings_of_its_type(load_text, choices):
         "arn:minio:sqs::jobs:webhook",
         "arn:aws:sqs:us-east-1:000000000000:jobs",
     )
-    assert (targets["doctor"].options, targets["doctor"].format) == (PagerSettings(number=5), "minio")
+    assert targets["doctor"].options == PagerSettings(number=5)
+    assert targets["doctor"].format == "minio"
 
 
 def test_setting_sources_of_a_plugin_keeps_its_meaning(load_text, choices):
@@ -52,7 +53,8 @@ def test_setting_sources_of_a_plugin_keeps_its_meaning(load_text, choices):
     more = replace(choices, targets={"pager": replace(PAGER, section=Section)})
     text = "notifications: {targets: {doctor: {type: pager, sources: Ward 7}}}"
     target = load_text(text, more=more).settings.notifications.targets["doctor"]
-    assert (target.options.sources, target.sources) == ("Ward 7", ())
+    assert target.options.sources == "Ward 7"
+    assert target.sources == ()
 
 
 def test_shown_settings_contain_no_secret_of_a_target(load_text):

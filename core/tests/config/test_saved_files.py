@@ -15,7 +15,8 @@ YAML = "\ufeffserver:\r\n  port: 9100\r\n"
 def test_file_with_byte_order_mark_is_read(name, text, encoding):
     Path(name).write_bytes(text.encode(encoding))
     settings = load(Path(name), environ={}).settings
-    assert (settings.server.port, settings.sources["server.port"]) == (9100, f"{name}:2")
+    assert settings.server.port == 9100
+    assert settings.sources["server.port"] == f"{name}:2"
 
 
 def test_byte_order_mark_is_not_part_of_a_secret_in_a_file(load_text):
@@ -59,7 +60,8 @@ def test_ambiguous_size_is_refused(text):
 def test_comment_in_windows_1252_is_skipped(name, text):
     Path(name).write_bytes(text.encode("cp1252"))
     settings = load(Path(name), environ={}).settings
-    assert (settings.server.port, settings.sources["server.port"]) == (9100, f"{name}:3")
+    assert settings.server.port == 9100
+    assert settings.sources["server.port"] == f"{name}:3"
 
 
 def test_comments_in_windows_1252_are_skipped_in_files_of_users_and_policies(load_text):
@@ -68,7 +70,8 @@ def test_comments_in_windows_1252_are_skipped_in_files_of_users_and_policies(loa
         "Statement: {Effect: Deny, Action: '*', Resource: '*'} # Büro".encode("cp1252")
     )
     settings = load_text("policies: {p: p.yaml}", environ={"BLEEPSTORE_USERS_FILE": "users"}).settings
-    assert (settings.users[0].rights, "Deny" in settings.policies["p"]) == (("p",), True)
+    assert settings.users[0].rights == ("p",)
+    assert "Deny" in settings.policies["p"]
 
 
 @pytest.mark.parametrize(
@@ -103,10 +106,12 @@ def test_unreadable_file_is_refused_with_the_cause(name, content, cause):
 )
 def test_right_with_space_after_the_colon_is_read(load_text, rights):
     loaded = load_text(f"groups:\n  team:\n    rights: {rights}")
-    assert (loaded.settings.groups["team"].rights, loaded.warnings) == (("read-write:lake",), ())
+    assert loaded.settings.groups["team"].rights == ("read-write:lake",)
+    assert loaded.warnings == ()
 
 
 def test_short_forms_with_space_after_the_colon_are_read(load_text):
     environ = {"BLEEPSTORE_USERS": "app:hush-hush:read-only: lake"}
     settings = load_text("buckets:\n- images: public-read", environ=environ).settings
-    assert (settings.buckets[0].public, settings.users[0].rights) == ("read", ("read-only:lake",))
+    assert settings.buckets[0].public == "read"
+    assert settings.users[0].rights == ("read-only:lake",)

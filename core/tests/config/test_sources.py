@@ -41,10 +41,8 @@ def test_minio_variables_have_lower_priority_than_the_file(load_text):
     minio = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "password"}
     loaded = load_text(environ=minio)
     assert loaded.credentials
-    assert (loaded.settings.auth.access_key, loaded.settings.auth.secret_key.reveal()) == (
-        "admin",
-        "password",
-    )
+    assert loaded.settings.auth.access_key == "admin"
+    assert loaded.settings.auth.secret_key.reveal() == "password"
     loaded = load_text("auth: {access_key: a, secret_key: b}", environ=minio)
     assert loaded.settings.auth.access_key == "a"
     loaded = load_text(environ={**minio, "BLEEPSTORE_AUTH_ACCESS_KEY": "c"})

@@ -56,7 +56,10 @@ def test_backend_gets_its_url_and_the_settings_next_to_it(archive):
     environ = {"BLEEPSTORE_ARCHIVE_SHELVES_PASSWORD": "hush"}
     settings = archive("{to: 'shelf://cellar/a/b/', shelves: {timeout: 9}}", environ=environ)
     built = backend_at(HOOK, settings, settings.sections["archive"].to, "archive", writes=False)
-    assert (built.room, built.row, built.timeout, built.locked) == ("cellar", "a/b", 9, True)
+    assert built.room == "cellar"
+    assert built.row == "a/b"
+    assert built.timeout == 9
+    assert built.locked is True
     assert built.password.reveal() == "hush"
     assert not backend_at(HOOK, settings, "shelf://attic", "archive", writes=True).locked
 

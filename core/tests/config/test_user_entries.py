@@ -38,7 +38,9 @@ def test_variable_has_users_as_short_text_json_or_yaml(load_text, tmp_path, text
 def test_empty_variables_are_no_entries(load_text):
     environ = {"BLEEPSTORE_USERS": "", "BLEEPSTORE_GROUPS": "", "BLEEPSTORE_POLICIES": " "}
     settings = load_text(environ=environ).settings
-    assert (settings.users, settings.groups, settings.policies) == ((), {}, {})
+    assert settings.users == ()
+    assert settings.groups == {}
+    assert settings.policies == {}
 
 
 def test_secret_comes_from_a_file_or_a_variable_and_is_never_shown(load_text, tmp_path):
@@ -64,7 +66,8 @@ def test_policy_is_the_same_in_all_forms(load_text, tmp_path, encoding):
     text = f"policies:\n  a: p.json\n  b: p.yaml\n  c: {section}\n  d: '{json.dumps(POLICY)}'\n"
     loaded = load_text(text)
     (document,) = set(loaded.settings.policies.values())
-    assert (json.loads(document), loaded.warnings) == (POLICY, ())
+    assert json.loads(document) == POLICY
+    assert loaded.warnings == ()
 
 
 def test_toml_has_users_groups_and_times(load_text):
@@ -78,7 +81,8 @@ groups = ["readers"]
 keys = [{{access_key = "b", secret_key = "{SECRET}", expires = 2030-01-31T12:00:00Z}}]
 """
     (user,) = load_text(text, toml=True).settings.users
-    assert (user.groups, user.keys[0].expires) == (("readers",), "2030-01-31T12:00:00+00:00")
+    assert user.groups == ("readers",)
+    assert user.keys[0].expires == "2030-01-31T12:00:00+00:00"
 
 
 @pytest.mark.parametrize(
@@ -192,4 +196,5 @@ def test_comments_and_blank_lines_are_ignored(load_text, tmp_path):
     (user,) = load_text(
         "users: [{access_key: a, secret_key_file: secret, policy: policy.json}]"
     ).settings.users
-    assert (user.secret_key.reveal(), json.loads(user.policy)) == (SECRET, POLICY)
+    assert user.secret_key.reveal() == SECRET
+    assert json.loads(user.policy) == POLICY

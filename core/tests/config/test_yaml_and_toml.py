@@ -123,19 +123,25 @@ def test_every_key_of_the_documented_example_is_read(load_text, tmp_path):
     settings = load_text(YAML).settings
     server = settings.server
     auth = settings.auth
-    assert (server.host, server.port, server.region, server.workers) == ("0.0.0.0", 9100, "eu-west-1", 2)
+    assert server.host == "0.0.0.0"
+    assert server.port == 9100
+    assert server.region == "eu-west-1"
+    assert server.workers == 2
     assert server.domains == ("s3.example.com", "localhost")
     assert server.tls.certificate == tmp_path / "certificate.pem"
-    assert (auth.access_key, auth.secret_key.reveal()) == ("first", "first-secret")
+    assert auth.access_key == "first"
+    assert auth.secret_key.reveal() == "first-secret"
     alice, bob = auth.users
-    assert (alice.access_key, alice.secret_key.reveal(), alice.user_id) == (
-        "alice",
-        "alice-secret",
-        "alice-id",
-    )
-    assert (alice.display_name, alice.email) == ("Alice", "alice@example.com")
-    assert (bob.access_key, bob.user_id, bob.email) == ("bob", "", "")
-    assert (settings.metadata.engine, settings.storage.backend) == ("sqlite", "local")
+    assert alice.access_key == "alice"
+    assert alice.secret_key.reveal() == "alice-secret"
+    assert alice.user_id == "alice-id"
+    assert alice.display_name == "Alice"
+    assert alice.email == "alice@example.com"
+    assert bob.access_key == "bob"
+    assert bob.user_id == ""
+    assert bob.email == ""
+    assert settings.metadata.engine == "sqlite"
+    assert settings.storage.backend == "local"
     assert settings.sections["cluster"].node_id == "node-1"
     assert settings.sections["cluster"].bind_addr == "10.0.0.1:9300"
     assert settings.sections["cluster"].peers == ("10.0.0.2:9300", "10.0.0.3:9300")
@@ -170,7 +176,8 @@ def test_empty_file_and_empty_section_are_accepted(load_text, text):
 def test_defaults_without_a_file_are_as_documented(load_text):
     loaded = load_text()
     settings = loaded.settings
-    assert (settings.server.host, settings.server.port) == ("127.0.0.1", 9000)
+    assert settings.server.host == "127.0.0.1"
+    assert settings.server.port == 9000
     assert settings.auth.access_key == "bleepstore"
     assert settings.auth.secret_key.reveal() == "bleepstore-secret"
     assert not loaded.credentials

@@ -147,22 +147,27 @@ async def test_unreadable_declarations_are_refused_before_reading(
     """Wire trap 6"""
     pulls: list[int] = []
     error = await refused(body_of([b"a"], {"content-length": "1", **headers}, pulls=pulls))
-    assert (error.code, error.status, pulls) == (code, 400, [])
+    assert error.code == code
+    assert error.status == 400
+    assert pulls == []
 
 
 async def test_a_body_over_the_limit_is_refused_before_reading(body_of: Any) -> None:
     pulls: list[int] = []
     error = await refused(body_of([b"a"], {"content-length": "11"}, limit=10, pulls=pulls))
-    assert (error.code, pulls) == ("EntityTooLarge", [])
+    assert error.code == "EntityTooLarge"
+    assert pulls == []
     assert error.elements == {"ProposedSize": "11", "MaxSizeAllowed": "10"}
 
 
 async def test_a_put_needs_a_length(body_of: Any) -> None:
     """Wire trap 4"""
     error = await refused(body_of([], {}))
-    assert (error.code, error.status) == ("MissingContentLength", 411)
+    assert error.code == "MissingContentLength"
+    assert error.status == 411
     error = await refused(body_of([b"a"], {"transfer-encoding": "chunked"}))
-    assert (error.code, error.status) == ("NotImplemented", 501)
+    assert error.code == "NotImplemented"
+    assert error.status == 501
     assert error.elements == {"Header": "Transfer-Encoding"}
     assert await collect(body_of([], {}, method="POST")) == b""
 
@@ -171,7 +176,8 @@ async def test_a_client_that_leaves_is_an_incomplete_body(body_of: Any) -> None:
     """Wire trap 3"""
     for size in (10, 3_000_000):
         error = await refused(body_of([b"abc"], {"content-length": str(size)}, gone=True))
-        assert (error.code, error.status) == ("IncompleteBody", 400)
+        assert error.code == "IncompleteBody"
+        assert error.status == 400
 
 
 async def test_an_empty_body_is_not_waited_for_unless_the_client_expects_it(body_of: Any) -> None:
@@ -179,7 +185,8 @@ async def test_an_empty_body_is_not_waited_for_unless_the_client_expects_it(body
     pulls: list[int] = []
     body = body_of([], {"content-length": "0"}, pulls=pulls)
     assert await collect(body) == b""
-    assert (body.md5, pulls) == (EMPTY_MD5, [])
+    assert body.md5 == EMPTY_MD5
+    assert pulls == []
     assert await collect(body_of([], {"content-length": "0", "expect": "100-continue"}, pulls=pulls)) == b""
     assert pulls == [1]
 
@@ -336,7 +343,8 @@ async def test_function_of_the_last_piece_compares_the_digests(body_of: Any) -> 
     headers = {"content-length": str(len(data)), "x-amz-checksum-crc32": b64("CRC32", data)}
     body = body_of(pieces, headers)
     assert await piece_by_piece(body) == data
-    assert (body.md5, body.received) == (hashlib.md5(data).hexdigest(), len(data))
+    assert body.md5 == hashlib.md5(data).hexdigest()
+    assert body.received == len(data)
     assert (await refused(body_of(pieces[::-1], headers), piece_by_piece)).code == "BadDigest"
 
 
@@ -427,7 +435,8 @@ async def test_unreadable_framing_is_refused(
     """Wire traps 2, 4"""
     with pytest.raises(S3Error) as caught:
         authenticated(body_of([b"0\r\n\r\n"], headers))
-    assert (caught.value.code, caught.value.status) == (code, status)
+    assert caught.value.code == code
+    assert caught.value.status == status
     assert (await refused(body_of([b"0\r\n\r\n"], headers))).code == code
 
 
@@ -474,7 +483,8 @@ async def test_a_body_of_chunks_of_one_byte_is_refused_early(body_of: Any) -> No
 
     with pytest.raises(S3Error) as caught:
         await take()
-    assert (caught.value.code, caught.value.status) == ("InvalidChunkSizeError", 403)
+    assert caught.value.code == "InvalidChunkSizeError"
+    assert caught.value.status == 403
     assert sum(taken) <= FREE_CHUNKS
 
 

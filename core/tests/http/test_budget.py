@@ -39,7 +39,8 @@ def test_unsigned_requests_get_a_quarter_of_the_budget():
     documents.take(quarter, "")
     with pytest.raises(S3Error) as caught:
         documents.take(1, "")
-    assert (caught.value.code, caught.value.status) == ("SlowDown", 503)
+    assert caught.value.code == "SlowDown"
+    assert caught.value.status == 503
     documents.take(documents.limit - quarter, "me")
     with pytest.raises(S3Error):
         documents.take(1, "me")

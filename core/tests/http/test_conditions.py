@@ -62,7 +62,8 @@ def test_copy_sources_answer_412_and_name_the_condition() -> None:
     """Wire trap 34"""
     with pytest.raises(S3Error) as caught:
         check_copy_source({"x-amz-copy-source-if-none-match": '"abc"'}, ETAG, MODIFIED)
-    assert (caught.value.code, caught.value.status) == ("PreconditionFailed", 412)
+    assert caught.value.code == "PreconditionFailed"
+    assert caught.value.status == 412
     assert caught.value.elements == {"Condition": "x-amz-copy-source-If-None-Match"}
     check_copy_source({"if-match": '"other"', "x-amz-copy-source-if-match": "abc"}, ETAG, MODIFIED)
 

@@ -45,7 +45,8 @@ async def call(
 @pytest.mark.parametrize("signer", SIGNERS.values(), ids=SIGNERS)
 async def test_signed_body_is_accepted(http: httpx.AsyncClient, signer: type[SigV4Auth]) -> None:
     reply = await call(http, signer)
-    assert (reply.status_code, "<Arn>" in reply.text) == (200, True)
+    assert reply.status_code == 200
+    assert "<Arn>" in reply.text
 
 
 @pytest.mark.parametrize("signer", SIGNERS.values(), ids=SIGNERS)
@@ -63,4 +64,5 @@ async def test_unsigned_payload_is_refused_outside_of_s3(http: httpx.AsyncClient
             return "UNSIGNED-PAYLOAD"
 
     reply = await call(http, Unsigned, **{"x-amz-content-sha256": "UNSIGNED-PAYLOAD"})
-    assert (reply.status_code, "SignatureDoesNotMatch" in reply.text) == (403, True)
+    assert reply.status_code == 403
+    assert "SignatureDoesNotMatch" in reply.text

@@ -63,9 +63,17 @@ async def test_an_exchange_holds_the_facts_of_the_request(serve: Any) -> None:
     async with serve(answer) as wire:
         status, headers, body = parse(await wire.send(request))
     (x,) = seen
-    assert (status, headers["x"], headers["content-length"], body) == (200, "y", "2", b"hi")
-    assert (x.method, x.scheme, x.host, x.client) == ("GET", "http", "h:1", "127.0.0.1")
-    assert (x.raw_path, x.raw_query, x.query) == ("/b/a%20b", "uploads&p=x+y", {"uploads": "", "p": "x y"})
+    assert status == 200
+    assert headers["x"] == "y"
+    assert headers["content-length"] == "2"
+    assert body == b"hi"
+    assert x.method == "GET"
+    assert x.scheme == "http"
+    assert x.host == "h:1"
+    assert x.client == "127.0.0.1"
+    assert x.raw_path == "/b/a%20b"
+    assert x.raw_query == "uploads&p=x+y"
+    assert x.query == {"uploads": "", "p": "x y"}
     assert x.headers["x-amz-meta-a"] == "\u00c3\u00a9"
 
 
@@ -99,7 +107,9 @@ async def test_an_error_is_a_document_with_resource_and_ids(serve: Any) -> None:
 
     async with serve(answer) as wire:
         status, headers, body = parse(await wire.send(GET))
-    assert (status, headers["content-type"], headers["x-extra"]) == (404, "application/xml", "1")
+    assert status == 404
+    assert headers["content-type"] == "application/xml"
+    assert headers["x-extra"] == "1"
     root = ElementTree.fromstring(body)
     assert root.tag == "Error"
     assert [child.tag for child in root] == ["Code", "Message", "Key", "Resource", "RequestId", "HostId"]
@@ -117,7 +127,8 @@ async def test_an_error_on_head_has_no_body(serve: Any) -> None:
 
     async with serve(answer) as wire:
         status, headers, body = parse(await wire.send(GET.replace(b"GET", b"HEAD")))
-    assert (status, body) == (404, b"")
+    assert status == 404
+    assert body == b""
     assert "content-length" not in headers
     assert "transfer-encoding" not in headers
 
@@ -145,7 +156,9 @@ async def test_reply_to_head_has_the_content_length_of_the_body(serve: Any) -> N
 
     async with serve(answer) as wire:
         _, headers, body = parse(await wire.send(GET.replace(b"GET", b"HEAD")))
-    assert (headers["content-length"], body, stream.closed) == ("1234", b"", 1)
+    assert headers["content-length"] == "1234"
+    assert body == b""
+    assert stream.closed == 1
 
 
 @pytest.mark.parametrize("status", [204, 304])
@@ -155,7 +168,8 @@ async def test_bodiless_statuses_have_no_body_and_no_length(serve: Any, status: 
 
     async with serve(answer) as wire:
         got, headers, body = parse(await wire.send(GET))
-    assert (got, body) == (status, b"")
+    assert got == status
+    assert body == b""
     assert headers.keys().isdisjoint({"content-length", "transfer-encoding"})
 
 
@@ -168,11 +182,14 @@ async def test_streams_are_sent_with_their_length_or_chunked(serve: Any) -> None
 
     async with serve(answer) as wire:
         _, headers, body = parse(await wire.send(GET.replace(b"?x=1", b"")))
-        assert (headers["content-length"], body) == ("6", b"abcdef")
+        assert headers["content-length"] == "6"
+        assert body == b"abcdef"
         _, headers, body = parse(await wire.send(GET))
-        assert (headers["transfer-encoding"], body) == ("chunked", b"3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n")
+        assert headers["transfer-encoding"] == "chunked"
+        assert body == b"3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n"
         _, headers, body = parse(await wire.send(GET.replace(b"1.1", b"1.0")))
-        assert (headers["connection"], body) == ("close", b"abcdef")
+        assert headers["connection"] == "close"
+        assert body == b"abcdef"
         assert "transfer-encoding" not in headers
     assert [s.closed for s in streams] == [1, 1, 1]
 
@@ -341,7 +358,9 @@ async def test_observers_are_told_that_a_reply_broke_off(serve: Any) -> None:
         writer.write(GET)
         told = await asyncio.wait_for(ended.get(), 60)
         writer.close()
-    assert (told.status, told.whole, told.sent) == (200, False, 6)
+    assert told.status == 200
+    assert told.whole is False
+    assert told.sent == 6
 
 
 async def test_own_paths_go_to_the_other_application(serve: Any) -> None:

@@ -58,7 +58,8 @@ def test_fields_and_file_are_the_same_in_whatever_pieces_they_come(file, value, 
 
 async def test_fields_after_the_file_are_ignored():
     found, data = await taken(form([("key", "k")], b"content", after="acl"))
-    assert (found.fields, data) == ({"key": "k"}, b"content")
+    assert found.fields == {"key": "k"}
+    assert data == b"content"
 
 
 @pytest.mark.parametrize("name", ["a.txt", "folder/a.txt", "C:\\\\folder\\\\a.txt"])
@@ -121,7 +122,8 @@ async def test_a_form_needs_a_boundary(content_type):
 async def test_empty_lines_before_the_first_boundary_are_skipped_and_nothing_else(size: int) -> None:
     whole = form([("key", "k")], b"content")
     reader, content = await taken(b"\r\n\n" + whole, size)
-    assert (reader.fields, content) == ({"key": "k"}, b"content")
+    assert reader.fields == {"key": "k"}
+    assert content == b"content"
     with pytest.raises(S3Error) as caught:
         await taken(b"\r\npreamble\r\n" + whole, size)
     assert caught.value.code == "MalformedPOSTRequest"

@@ -176,7 +176,8 @@ async def test_authorizer_gets_an_access_with_all_fields(run: Any) -> None:
 async def test_a_request_is_authenticated_loaded_authorized_and_run(run: Any) -> None:
     _, log, x = await run(ALLOW)
     assert log == ["authenticate", "load", "authorize", "handler"]
-    assert (x.bucket, x.identity.access_key) == (BUCKET, "me")
+    assert x.bucket == BUCKET
+    assert x.identity.access_key == "me"
 
 
 @pytest.mark.parametrize(
@@ -385,7 +386,6 @@ async def test_other_api_without_lease_catches_up_for_a_write_or_calls_nothing_m
     metadata = Bucket([])
     metadata.has_lease = has_lease
     x.services = replace(services(Settings()), metadata=metadata, authenticators=())
-    # type: ignore[assignment]
     x.method = "POST"
     x.headers = {}
     x.body = Untouched()
@@ -523,7 +523,8 @@ def test_every_fault_is_an_error_of_s3(fault: Exception, code: str | None, statu
     if code is None:
         assert 400 <= error.status < 500
     else:
-        assert (error.code, error.status) == (code, status)
+        assert error.code == code
+        assert error.status == status
     assert ("retry-after" in error.headers) == (error.status == 503)
 
 

@@ -80,7 +80,8 @@ def test_the_unit_is_read_without_case() -> None:
 def test_an_unsatisfiable_range_names_the_size() -> None:
     """Wire trap 29"""
     error = invalid_range("bytes=9-", 5)
-    assert (error.status, error.headers["content-range"]) == (416, "bytes */5")
+    assert error.status == 416
+    assert error.headers["content-range"] == "bytes */5"
     assert error.elements == {"RangeRequested": "bytes=9-", "ActualObjectSize": "5"}
 
 

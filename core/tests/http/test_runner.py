@@ -55,7 +55,8 @@ async def test_only_reads_of_the_s3_api_share_a_task(serve, for_reads):
             writer.write(request("k", method))
             assert await body_of(reader) == b"ok"
         writer.close()
-    assert (len(tasks["GET"]), len(tasks["DELETE"])) == (for_reads, 3)
+    assert len(tasks["GET"]) == for_reads
+    assert len(tasks["DELETE"]) == 3
     assert all(task.done() for task in tasks["GET"]), "the shared task ends with the last connection"
 
 

@@ -192,7 +192,8 @@ async def test_the_host_of_an_absolute_target_counts(serve: Any) -> None:
     seen = Seen()
     async with serve(seen) as wire:
         await wire.send(b"GET http://right:1/k?a=b HTTP/1.1\r\n" + HOST + b"\r\n", half_close=True)
-    assert (seen.paths, seen.hosts) == (["/k"], ["right:1"])
+    assert seen.paths == ["/k"]
+    assert seen.hosts == ["right:1"]
 
 
 @pytest.mark.parametrize("target", [b"http://", b"http:///k", b"http://a@b/k", b"ftp://b/k", b"b:80", b"*"])

@@ -81,7 +81,8 @@ def test_runs_have_the_same_problems_after_old_ones_are_forgotten(runs, expected
     kept = set()
     for next_run in sorted(runs, key=lambda one: one.began):
         kept = BackupHistory({*kept, next_run}).needed()
-    assert (problem_ids([*kept]), len(kept) <= 25) == (expected, True)
+    assert problem_ids([*kept]) == expected
+    assert len(kept) <= 25
 
 
 def test_backup_or_end_on_another_node_ends_the_problems():

@@ -92,7 +92,8 @@ def test_remedies_have_the_arguments_of_the_backup():
 
 def test_resent_files_are_a_problem():
     (problem,) = problems(node(run(1, resent="Sent 2 bad files again.")))
-    assert (problem.kind, problem.text.endswith("again.")) == ("backup-resent", True)
+    assert problem.kind == "backup-resent"
+    assert problem.text.endswith("again.")
 
 
 def test_restore_and_salvage_get_the_url_of_the_last_backup():

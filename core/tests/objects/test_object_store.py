@@ -74,10 +74,8 @@ async def test_put_stores_content_and_attributes(store, bucket, objects, content
     attributes = record.properties.attributes
     assert await content_of(objects, record) == content
     assert committed.etag == record.etag == hashlib.md5(content).hexdigest()
-    assert (attributes.headers, attributes.metadata) == (
-        {"content-type": "text/csv"},
-        {"source": "inventory"},
-    )
+    assert attributes.headers == {"content-type": "text/csv"}
+    assert attributes.metadata == {"source": "inventory"}
     assert attributes.checksum.algorithm == "CRC64NVME"
     assert record.properties.owner == bucket.owner
 

@@ -39,7 +39,8 @@ def test_part_has_the_names_of_its_plugin(part):
     clouds = (spec for spec in results(part.name, "storage_backends") if spec.url and spec.url.host)
     sections |= {f"backup.{spec.name}" for spec in clouds}
     commands = {f"{spec.parent or ''} {spec.name}".strip() for spec in results(part.name, "commands")}
-    assert (set(part.sections), set(part.commands)) == (sections, commands)
+    assert set(part.sections) == sections
+    assert set(part.commands) == commands
     assert set(part.targets) == {spec.name for spec in results(part.name, "notification_targets")}
 
 

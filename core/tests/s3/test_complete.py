@@ -51,7 +51,8 @@ async def test_upload_that_ended_during_completion_answers_with_its_outcome(
 
 async def test_completion_with_an_unknown_part_is_refused_without_a_retry(house, upload):
     answer = await house.send("POST", upload, DOCUMENT.replace(b">3<", b">2<"))
-    assert (answer.status, b"<Code>InvalidPart</Code>" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"<Code>InvalidPart</Code>" in answer.body
 
 
 async def test_the_checksum_of_checksums_may_come_without_the_number_of_parts(house):

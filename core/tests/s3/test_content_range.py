@@ -15,7 +15,8 @@ async def test_put_with_partial_content_range_changes_nothing(house, query):
     await house.put(path, b"old")
     for header in PIECES:
         reply = await house.send("PUT", path, b"world", content_range=header)
-        assert (reply.status, b"Content-Range" in reply.body) == (400, True), header
+        assert reply.status == 400, header
+        assert b"Content-Range" in reply.body, header
     assert (await house.send("GET", path)).body == b"old"
 
 

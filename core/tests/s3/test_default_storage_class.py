@@ -56,7 +56,8 @@ async def test_default_changes_only_later_objects(house):
 async def test_other_class_or_element_is_refused_and_the_default_stays(house, name, more):
     await set_default(house)
     answer = await set_default(house, name, more)
-    assert (answer.status, b"MalformedXML" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"MalformedXML" in answer.body
     assert await element(house, "GET", PATH, "DefaultStorageClass") == TIERING
 
 

@@ -161,7 +161,8 @@ async def test_delete_objects_reports_access_denied_for_each_key(house: Any) -> 
     object.__setattr__(house.services, "authorizers", ())
     body = delete("a", "b")
     answer = await house.send("POST", "/bucket?delete", body, content_md5=_md5(body))
-    assert (answer.status, answer.body.count(b"<Code>AccessDenied</Code>")) == (200, 2)
+    assert answer.status == 200
+    assert answer.body.count(b"<Code>AccessDenied</Code>") == 2
 
 
 @pytest.mark.parametrize("element", ["Etag", "versionId"])
@@ -170,5 +171,6 @@ async def test_misspelt_condition_or_version_deletes_nothing(house: Any, element
     document = f"<Delete><Object><Key>key</Key><{element}>x</{element}></Object></Delete>".encode()
     digest = base64.b64encode(hashlib.md5(document).digest()).decode()
     answer = await house.send("POST", "/bucket?delete", document, content_md5=digest)
-    assert (answer.status, b"MalformedXML" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"MalformedXML" in answer.body
     assert (await house.send("GET", "/bucket/key")).status == 200

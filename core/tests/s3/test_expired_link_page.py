@@ -53,20 +53,21 @@ def test_expired_link_is_a_page_only_for_a_browser(server, version):
     url = link(server, version, 1, "<script>")
     wait_for(lambda: fetch(url, {})[0] == 403)
     status, headers, body = fetch(url, BROWSER)
-    assert (status, body) == (403, PAGE)
-    assert (headers["content-type"], headers["cache-control"]) == ("text/html; charset=utf-8", "no-store")
+    assert status == 403
+    assert body == PAGE
+    assert headers["content-type"] == "text/html; charset=utf-8"
+    assert headers["cache-control"] == "no-store"
     (recorded,) = server._admin("GET", "requests", id=headers["x-amz-request-id"], after="", wait=5)[
         "requests"
     ]
-    assert (recorded["status"], recorded["error"], recorded["rule"]) == (
-        403,
-        "AccessDenied",
-        "Request has expired",
-    )
+    assert recorded["status"] == 403
+    assert recorded["error"] == "AccessDenied"
+    assert recorded["rule"] == "Request has expired"
     assert fetch(url, BROWSER, "HEAD")[::2] == (403, b"")
     for other in OTHERS:
         status, headers, body = fetch(url, other)
-        assert (status, headers["content-type"]) == (403, "application/xml")
+        assert status == 403
+        assert headers["content-type"] == "application/xml"
         assert b"<Message>Request has expired</Message>" in body
 
 

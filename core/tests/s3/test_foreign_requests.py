@@ -52,7 +52,8 @@ VERSION = "x-tigris-snapshot-version"
 async def test_request_for_a_foreign_feature_gets_501_and_changes_nothing(house, method, path, header):
     """Wire trap 192"""
     answer = await house.send(method, path, **{header: "1"})
-    assert (answer.status, b"<Code>NotImplemented<" in answer.body) == (501, True)
+    assert answer.status == 501
+    assert b"<Code>NotImplemented<" in answer.body
     assert [(await house.send("HEAD", name)).status for name in ("/bucket", "/new")] == [200, 404]
 
 

@@ -90,7 +90,8 @@ async def test_change_without_an_id_is_refused(house: Any, method: str) -> None:
 )
 async def test_malformed_filter_is_refused(house: Any, filter: str) -> None:
     refused = await put(house, "one", filter)
-    assert (refused.status, b"MalformedXML" in refused.body) == (400, True)
+    assert refused.status == 400
+    assert b"MalformedXML" in refused.body
 
 
 async def test_filter_with_an_access_point_is_not_implemented(house: Any) -> None:

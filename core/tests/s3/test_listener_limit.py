@@ -38,7 +38,8 @@ def test_batches_shrink_for_a_user_whose_listeners_are_blocked():
     limit = ListenerLimit()
     listeners = [Listener(limit, BUSY) for _ in range(400)]
     sizes = [limit.reserve(listener) for listener in listeners]
-    assert (sizes[0], sizes[-1]) == (MAX_BATCH_BYTES, 0)
+    assert sizes[0] == MAX_BATCH_BYTES
+    assert sizes[-1] == 0
     assert sum(sizes) <= MAX_USER_BYTES // 2
     assert limit.reserve(Listener(limit, QUIET)) == MAX_BATCH_BYTES
     for listener in listeners[1:]:
@@ -52,7 +53,8 @@ def test_user_beyond_its_bytes_loses_the_listeners_with_the_oldest_batches():
     listeners = [Listener(limit, BUSY, MIB) for _ in range(MAX_USER_BYTES // MIB)]
     limit.hold(listeners[0], MIB)  # its client has read
     listeners += [Listener(limit, BUSY, MIB) for _ in range(2)]
-    assert (ended(spared), ended(listeners)) == ([], [1, 2])
+    assert ended(spared) == []
+    assert ended(listeners) == [1, 2]
 
 
 def test_process_beyond_its_bytes_takes_from_the_largest_user_of_the_largest_account():
@@ -68,6 +70,7 @@ def test_users_of_one_account_do_not_multiply_its_listeners():
     busy = [Listener(limit, BUSY) for _ in range(MAX_LISTENERS // 2)]
     for number in range(10):
         Listener(limit, ("first", f"user-{number}"))
-    assert (len(ended(others)), len(ended(busy))) == (0, 10)
+    assert len(ended(others)) == 0
+    assert len(ended(busy)) == 10
     with pytest.raises(S3Error, match="Too many clients are listening"):
         Listener(limit, BUSY)

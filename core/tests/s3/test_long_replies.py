@@ -27,4 +27,5 @@ async def test_long_download_lets_other_tasks_run():
     received_until_then = []
     asyncio.get_running_loop().call_soon(lambda: received_until_then.append(client.received))
     await _send_stream(cached(), 6 * len(PIECE), client)
-    assert (received_until_then, client.received) == ([BYTES_PER_TURN], 6 * len(PIECE))
+    assert received_until_then == [BYTES_PER_TURN]
+    assert client.received == 6 * len(PIECE)

@@ -63,7 +63,9 @@ async def unchanged(house: Any, votes: Votes, upload: str) -> None:
     assert (await house.send("GET", "/bucket/key")).body == OLD
     assert b"<Part>" not in (await house.send("GET", upload.replace("partNumber=1&", ""))).body
     assert (await house.send("GET", "/bucket/copy")).status == 404
-    assert (len(house.storage.memory.blobs), house.storage.writing, await house.garbage()) == (1, 0, [])
+    assert len(house.storage.memory.blobs) == 1
+    assert house.storage.writing == 0
+    assert await house.garbage() == []
 
 
 @pytest.mark.parametrize("part", [False, True], ids=["object", "part"])
@@ -94,7 +96,8 @@ async def test_refused_copy_stores_nothing(house, votes, upload, part, monkeypat
     if not part:
         headers = {"x_amz_copy_source": "bucket/key", "x_amz_checksum_algorithm": "SHA256"}
     answer = await house.send("PUT", upload if part else "/bucket/copy", **headers)
-    assert (answer.status, b"<Code>AccessDenied</Code>" in answer.body) == (403, True)
+    assert answer.status == 403
+    assert b"<Code>AccessDenied</Code>" in answer.body
     monkeypatch.undo()
     await unchanged(house, votes, upload)
 

@@ -27,4 +27,5 @@ async def test_misspelt_default_retention_is_refused(house):
     )
     digest = base64.b64encode(hashlib.md5(document).digest()).decode()
     answer = await house.send("PUT", "/bucket?object-lock", document, content_md5=digest)
-    assert (answer.status, b"MalformedXML" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"MalformedXML" in answer.body

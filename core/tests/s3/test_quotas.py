@@ -104,7 +104,8 @@ async def test_clients_at_once_do_not_pass_a_quota(house: Any) -> None:
     await limit(house, max_objects=20, max_bytes=17 * each + 50)
     puts = (house.send("PUT", f"/bucket/{number}", bytes(100)) for number in range(31))
     statuses = [reply.status for reply in await asyncio.gather(*puts)]
-    assert (statuses.count(200), statuses.count(403)) == (16, 15)
+    assert statuses.count(200) == 16
+    assert statuses.count(403) == 15
     assert await used(house) == (17, 1700)
     assert len(house.storage.memory.blobs) in (0, 17)
 

@@ -40,7 +40,8 @@ async def unchanged(house, old: set[str]) -> None:
 
 async def test_successful_put_replaces_the_object_and_drops_the_old_blob(house, old):
     answer = await house.send("PUT", "/bucket/key", NEW, content_md5=md5(NEW))
-    assert (answer.status, answer.headers["etag"]) == (200, f'"{hashlib.md5(NEW).hexdigest()}"')
+    assert answer.status == 200
+    assert answer.headers["etag"] == f'"{hashlib.md5(NEW).hexdigest()}"'
     assert (await house.send("GET", "/bucket/key")).body == NEW
     assert set(await house.garbage()) == old
     assert house.storage.writing == 0
@@ -198,7 +199,8 @@ async def test_empty_object_has_no_blob(house):
     await house.put("/bucket/empty", b"")
     assert house.storage.memory.blobs == {}
     answer = await house.send("GET", "/bucket/empty")
-    assert (answer.status, answer.body) == (200, b"")
+    assert answer.status == 200
+    assert answer.body == b""
 
 
 async def test_failed_part_leaves_the_part_that_was_there(house):

@@ -193,5 +193,6 @@ async def test_report_is_refused_if_its_bucket_has_another_owner_than_expected(h
         text = f"AnalyticsConfiguration(Id(a) StorageClassAnalysis({export}))"
     foreign = as_xml(text).replace(":::bucket", ":::theirs")
     answer = await house.send(*request.split(), foreign.encode())
-    assert (answer.status, b"does not belong to the account" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"does not belong to the account" in answer.body
     assert await error_of(house, request, as_xml(text)) == (None, True)

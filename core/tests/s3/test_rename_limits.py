@@ -53,7 +53,8 @@ async def test_source_that_changes_during_the_rename_is_authorized_again(
         return is_annotated
 
     monkeypatch.setattr(rename_source, "authorize_rename", authorize_then_change)
-    assert (await rename(house, "a", "b"), authorized) == (200, [False, True])
+    assert await rename(house, "a", "b") == 200
+    assert authorized == [False, True]
 
 
 async def test_source_that_appears_after_the_search_is_not_in_another_bucket(house, monkeypatch):

@@ -87,9 +87,12 @@ async def test_document_is_not_set_on_the_object_of_another_account(
 ):
     before(house, monkeypatch, PutObjectDocument, lambda: put("other", b"secret"))
     answer = await house.send(method, f"/theirs/key?{name}", body, **headers)
-    assert (answer.status, b"AccessDenied" in answer.body) == (403, True)
+    assert answer.status == 403
+    assert b"AccessDenied" in answer.body
     now = await found(house)
-    assert (now.properties.acl, now.properties.tags, now.data) == (None, None, b"secret")
+    assert now.properties.acl is None
+    assert now.properties.tags is None
+    assert now.data == b"secret"
 
 
 @pytest.mark.parametrize(("method", "name", "body", "headers", "status"), DOCUMENTS)
@@ -101,7 +104,8 @@ async def test_document_is_set_on_a_new_object_of_the_same_account(
     assert (await house.send(method, f"/theirs/key?{name}", body, **headers)).status == status
     now = await found(house)
     assert now.data == b"again"
-    assert (now.properties.acl is not None, now.properties.tags) == (name == "acl", b"a=b" if body else None)
+    assert (now.properties.acl is not None) == (name == "acl")
+    assert now.properties.tags == (b"a=b" if body else None)
 
 
 async def test_object_that_is_always_being_replaced_gets_its_document_and_is_copied(house, put, monkeypatch):
@@ -115,7 +119,8 @@ async def test_object_that_is_always_being_replaced_gets_its_document_and_is_cop
 async def test_copy_is_not_made_of_the_object_of_another_account(house, put, monkeypatch):
     before(house, monkeypatch, CopyObject, lambda: put("other", b"secret"))
     answer = await house.send("PUT", "/bucket/copy", x_amz_copy_source="theirs/key")
-    assert (answer.status, b"AccessDenied" in answer.body) == (403, True)
+    assert answer.status == 403
+    assert b"AccessDenied" in answer.body
     assert await found(house, "bucket", "copy") is None
 
 
@@ -133,7 +138,8 @@ async def test_part_is_not_copied_from_the_object_of_another_account(house, put,
     before(house, monkeypatch, CopyPart, lambda: put("other", b"secret"))
     target = f"/bucket/copy?uploadId={upload}&partNumber=1"
     answer = await house.send("PUT", target, x_amz_copy_source="theirs/key")
-    assert (answer.status, b"AccessDenied" in answer.body) == (403, True)
+    assert answer.status == 403
+    assert b"AccessDenied" in answer.body
     assert b"<Part>" not in (await house.send("GET", f"/bucket/copy?uploadId={upload}")).body
 
 
@@ -188,7 +194,8 @@ async def test_part_is_read_without_the_list_of_all_parts(house, monkeypatch, me
     await put_in_parts(house)
     monkeypatch.setattr(house.engine, "parts", None)
     answer = await house.send(method, "/bucket/key?partNumber=2")
-    assert (answer.status, answer.body) == (206, b"2" if method == "GET" else b"")
+    assert answer.status == 206
+    assert answer.body == (b"2" if method == "GET" else b"")
     assert answer.headers["content-range"] == "bytes 5242880-5242880/5242881"
     assert answer.headers["x-amz-mp-parts-count"] == "2"
 
@@ -210,7 +217,8 @@ async def test_object_of_parts_that_is_replaced_before_they_are_found_is_read_an
 
     monkeypatch.setattr(house.engine, read_by, replace_first)
     answer = await house.send(method, f"/bucket/key{query}")
-    assert (answer.headers["content-length"], answer.body) == ("3", b"new" if method == "GET" else b"")
+    assert answer.headers["content-length"] == "3"
+    assert answer.body == (b"new" if method == "GET" else b"")
 
 
 @pytest.mark.parametrize(("method", "headers"), [("GET", {}), ("PUT", {"x_amz_copy_source": "bucket/key"})])

@@ -48,7 +48,8 @@ async def test_requester_pays_can_be_set_and_unset(house: Any) -> None:
 
 async def test_unknown_payer_is_malformed(house: Any) -> None:
     answer = await put(house, "bucket", "Nobody")
-    assert (answer.status, b"<Code>MalformedXML</Code>" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"<Code>MalformedXML</Code>" in answer.body
 
 
 async def test_other_accounts_read_only_with_the_request_payer_header(house: Any, theirs: str) -> None:
@@ -56,7 +57,8 @@ async def test_other_accounts_read_only_with_the_request_payer_header(house: Any
     assert (await put(house, theirs, "Requester")).status == 200
     assert (await house.send("GET", "/theirs/key")).status == 403
     answer = await house.send("GET", "/theirs/key", x_amz_request_payer="requester")
-    assert (answer.status, answer.body) == (200, b"bytes")
+    assert answer.status == 200
+    assert answer.body == b"bytes"
     assert answer.headers["x-amz-request-charged"] == "requester"
 
 

@@ -103,7 +103,8 @@ async def test_objects_of_one_blob_come_whole_and_in_ranges(house, size):
     await house.put("/bucket/key", data)
     assert (await house.send("GET", "/bucket/key")).body == data
     answer = await house.send("GET", "/bucket/key", range=f"bytes={size // 2}-")
-    assert (answer.status, answer.body) == (206, data[size // 2 :])
+    assert answer.status == 206
+    assert answer.body == data[size // 2 :]
     assert house.storage.reading == 0
 
 
@@ -111,7 +112,9 @@ async def test_head_opens_nothing(house):
     await house.put("/bucket/key", bytes_of(MIB))
     house.storage.memory.blobs.clear()
     answer = await house.send("HEAD", "/bucket/key")
-    assert (answer.status, answer.headers["content-length"], answer.body) == (200, str(MIB), b"")
+    assert answer.status == 200
+    assert answer.headers["content-length"] == str(MIB)
+    assert answer.body == b""
 
 
 # --- damaged and missing data -------------------------------------------------------------------
@@ -147,21 +150,24 @@ async def test_damage_outside_of_a_range_is_not_met(house):
     await house.put("/bucket/key", data)
     house.storage.damage = 0
     answer = await house.send("GET", "/bucket/key", range=f"bytes={2 * MIB}-")
-    assert (answer.status, answer.body) == (206, data[2 * MIB :])
+    assert answer.status == 206
+    assert answer.body == data[2 * MIB :]
 
 
 async def test_missing_blob_is_an_error_before_the_status_line(house, caplog):
     await house.put("/bucket/key", bytes_of(3 * MIB))
     house.storage.memory.blobs.clear()
     answer = await house.send("GET", "/bucket/key")
-    assert (answer.status, answer.whole) == (500, True)
+    assert answer.status == 500
+    assert answer.whole is True
 
 
 async def test_segment_that_is_missing_later_closes_the_connection(house, caplog):
     data = await put_parts(house, "parts", [2 * MIB, 2 * MIB])
     house.storage.memory.blobs.popitem()
     answer = await house.send("GET", "/bucket/parts")
-    assert (answer.status, answer.whole) == (200, False)
+    assert answer.status == 200
+    assert answer.whole is False
     assert data[: 2 * MIB].startswith(answer.body)
 
 
@@ -264,4 +270,5 @@ async def test_object_replaced_between_its_row_and_its_blob_is_read_as_it_is_now
 
     monkeypatch.setattr(house.engine, "object", and_then_it_was_replaced)
     answer = await house.send("GET", "/bucket/key")
-    assert (answer.status, answer.body) == (200, b"new")
+    assert answer.status == 200
+    assert answer.body == b"new"

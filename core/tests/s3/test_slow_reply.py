@@ -54,7 +54,8 @@ async def test_spaces_are_sent_until_the_document_is_there(x: Any):
         return Reply(body=DOCUMENT)
 
     reply = await keep_alive_until(x, work())
-    assert (reply.status, reply.length) == (200, None)
+    assert reply.status == 200
+    assert reply.length is None
     pieces = []
     async for piece in reply.body:  # type: ignore[union-attr]
         pieces.append(piece)
@@ -86,7 +87,8 @@ async def test_late_failure_is_an_error_document(x: Any, error: Exception, code:
     go.set()
     body = b"".join([piece async for piece in reply.body])  # type: ignore[union-attr]
     root = ElementTree.fromstring(body)
-    assert (root.tag, root.findtext("Code")) == ("Error", code)
+    assert root.tag == "Error"
+    assert root.findtext("Code") == code
     assert b"secret" not in body
 
 

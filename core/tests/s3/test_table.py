@@ -66,7 +66,8 @@ def test_row_agrees_with_the_model(name: str):
     row = BY_NAME[name]
     operation = MODEL.operation_model(name)
     scope, constants = request_uri(operation)
-    assert (row.method, row.scope) == (operation.http["method"], scope)
+    assert row.method == operation.http["method"]
+    assert row.scope == scope
     # Constant query names come first: they are the sub-resource.
     said = [item for item in constants if item not in MORE_TOLERANT.get(name, ())]
     assert list(row.query[: len(said)]) == said

@@ -36,7 +36,9 @@ def test_json_line_contains_the_traceback(capsys):
         logging.getLogger("bleepstore.x").exception("it is %s", "broken")
     (line,) = capsys.readouterr().err.splitlines()
     record = json.loads(line)
-    assert (record["level"], record["logger"], record["message"]) == ("error", "bleepstore.x", "it is broken")
+    assert record["level"] == "error"
+    assert record["logger"] == "bleepstore.x"
+    assert record["message"] == "it is broken"
     assert "ValueError: two\nlines" in record["exception"]
 
 

@@ -36,11 +36,13 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 def test_busy_process_moves_half_its_connections_to_an_idle_one(clock: Clock) -> None:
-    assert [clock.look(1.0, 0.0), clock.look(1.0, 0.0)] == [0, 16]
+    assert clock.look(1.0, 0.0) == 0
+    assert clock.look(1.0, 0.0) == 16
 
 
 def test_number_of_moved_connections_depends_on_the_difference_in_load(clock: Clock) -> None:
-    assert [clock.look(1.0, 0.5), clock.look(1.0, 0.5)] == [0, 8]
+    assert clock.look(1.0, 0.5) == 0
+    assert clock.look(1.0, 0.5) == 8
 
 
 def test_short_peak_moves_no_connection(clock: Clock) -> None:
@@ -60,7 +62,9 @@ def test_process_without_two_measurements_gets_no_connections(clock: Clock) -> N
     clock.now += 1
     clock.used[ME] += 1
     assert clock.rebalancer.surplus(32) == 0
-    assert [clock.look(1.0, 0.0), clock.look(1.0, 0.0), clock.look(1.0, 0.0)] == [0, 0, 16]
+    assert clock.look(1.0, 0.0) == 0
+    assert clock.look(1.0, 0.0) == 0
+    assert clock.look(1.0, 0.0) == 16
 
 
 @needs_proc

@@ -139,7 +139,8 @@ def test_running_request_is_answered_after_sigterm(launch, workers):
         connection.sendall(b"bytes")
         reply = http.client.HTTPResponse(connection)
         reply.begin()
-        assert (reply.status, reply.headers["connection"]) == (200, "close")
+        assert reply.status == 200
+        assert reply.headers["connection"] == "close"
     assert server.process.wait(120) == 0
     assert server.complaints == ""
 
@@ -170,10 +171,8 @@ def test_process_with_a_hanging_thread_exits_with_0():
         "exit_after(0); Event().wait()"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=120)
-    assert (done.returncode, done.stderr) == (
-        0,
-        "bleepstore: the server did not stop in time and exits now\n",
-    )
+    assert done.returncode == 0
+    assert done.stderr == "bleepstore: the server did not stop in time and exits now\n"
 
 
 @pytest.mark.full

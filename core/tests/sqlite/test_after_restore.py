@@ -112,7 +112,8 @@ def test_waiting_events_keep_their_sequencers_across_restores(new_database):
     for now in (NOW, NOW + 1000, NOW - 1000):
         add_event(database)
         *waiting, newest = sequencers(database)
-        assert (waiting, all(newest > text for text in waiting)) == (before, True)
+        assert waiting == before
+        assert all(newest > text for text in waiting)
         before = [*waiting, newest]
         after_restore(database, now)
         assert sequencers(database) == before

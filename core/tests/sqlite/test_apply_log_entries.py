@@ -8,7 +8,6 @@ from core.tests.sqlite.random_commands import NewDatabase, Replica
 def test_entries_that_a_log_holds_twice_or_too_late_are_skipped(new_database: NewDatabase) -> None:
     replica = Replica(new_database())
     script = replica.follow([])
-    # type: ignore[attr-defined]
     put = script[1]
     delete = c.DeleteObject(id="d", at=1, bucket=1, key=script[1].key)
     again = Replica(new_database())

@@ -78,7 +78,8 @@ async def greeted(path: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
     """A connection without ``CommandClient``, after the greeting of the writer."""
     reader, writer = await asyncio.open_unix_connection(path)
     size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
-    assert (number, await reader.readexactly(size)) == (remote.WRITER, remote.READY)
+    assert number == remote.WRITER
+    assert await reader.readexactly(size) == remote.READY
     return reader, writer
 
 
@@ -103,7 +104,9 @@ async def test_refusals_are_forwarded_to_the_worker(connect: Any, submit: Submit
     submit.outcome = Refused(reason, "detail")
     client = await connect()
     refused = await outcome(client.submit(command()))
-    assert (type(refused), refused.reason, refused.detail) == (Refused, reason, "detail")
+    assert type(refused) is Refused
+    assert refused.reason == reason
+    assert refused.detail == "detail"
 
 
 @pytest.mark.parametrize("kind", [MetadataBusy, MetadataFull, MetadataOutage, MetadataUnavailable])
@@ -113,7 +116,8 @@ async def test_faults_are_forwarded_to_the_worker(
     submit.outcome = kind("why")
     client = await connect()
     fault = await outcome(client.submit(command()))
-    assert (type(fault), str(fault)) == (kind, "why")
+    assert type(fault) is kind
+    assert str(fault) == "why"
 
 
 async def test_unforeseen_failure_of_the_writer_is_an_unknown_outcome(connect: Any, submit: Submit) -> None:

@@ -65,8 +65,10 @@ def refusal(path: Path, capsys: pytest.CaptureFixture[str]) -> str:
     size = path.stat().st_size
     assert main(["compact", str(path.parent)]) == 2
     out, err = capsys.readouterr()
-    assert (out, err.count("\n")) == ("", 1)
-    assert (content(path), path.stat().st_size) == (before, size)
+    assert out == ""
+    assert err.count("\n") == 1
+    assert content(path) == before
+    assert path.stat().st_size == size
     return err
 
 
@@ -74,7 +76,8 @@ def refusal(path: Path, capsys: pytest.CaptureFixture[str]) -> str:
 def test_old_database_becomes_small_and_can_shrink_from_then_on(old, tmp_path, capsys, by):
     before = content(old)
     size = old.stat().st_size
-    assert (size > 30 * MIB * 0.9, read(old, "PRAGMA auto_vacuum")) == (True, [(0,)])
+    assert size > 30 * MIB * 0.9
+    assert read(old, "PRAGMA auto_vacuum") == [(0,)]
     config = tmp_path / "c.yaml"
     config.write_text(f"metadata: {{sqlite: {{path: '{old}'}}}}\n")
     arguments = [str(old.parent)] if by == "directory" else ["--config", str(config)]
@@ -82,7 +85,8 @@ def test_old_database_becomes_small_and_can_shrink_from_then_on(old, tmp_path, c
     now = old.stat().st_size
     assert capsys.readouterr() == (f"{old}: {size / MIB:.1f} MiB before, {now / MIB:.1f} MiB now\n", "")
     assert now < size / 2
-    assert (read(old, "PRAGMA auto_vacuum"), read(old, "PRAGMA integrity_check")) == ([(2,)], [("ok",)])
+    assert read(old, "PRAGMA auto_vacuum") == [(2,)]
+    assert read(old, "PRAGMA integrity_check") == [("ok",)]
     assert content(old) == before
 
 
@@ -155,7 +159,8 @@ async def test_interrupted_run_leaves_the_database_as_it_was(old, monkeypatch):
     with pytest.raises(asyncio.CancelledError):
         await running
     assert content(old) == before
-    assert (read(old, "PRAGMA auto_vacuum"), read(old, "PRAGMA integrity_check")) == ([(0,)], [("ok",)])
+    assert read(old, "PRAGMA auto_vacuum") == [(0,)]
+    assert read(old, "PRAGMA integrity_check") == [("ok",)]
 
 
 @needs_proc

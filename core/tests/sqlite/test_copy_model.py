@@ -197,7 +197,10 @@ class Model:
     def delete_all(self):
         """Finish the copies. Then delete the sources' objects, the snapshots, the forks and the sources."""
         stamp = self.new.stamp
-        rows = lambda query: self.db.execute(query).fetchall()
+
+        def rows(query):
+            return self.db.execute(query).fetchall()
+
         for target in self.column("SELECT target FROM bucket_copies"):
             assert self.apply(CopyRows(**stamp(), target=target, rows=1000)) is True
         for bucket, key in rows("SELECT bucket_id, key FROM intents"):

@@ -164,7 +164,8 @@ async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_e
     reading = await spawn("read")
     killed = await spawn("read")
     for child in (reading, killed):
-        assert [await child.line(), await child.line()] == ["worker", "reading"]
+        assert await child.line() == "worker"
+        assert await child.line() == "reading"
     await store.delete(bucket, "k")
     assert await store.garbage() == []
     reading.tell()

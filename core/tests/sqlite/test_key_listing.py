@@ -89,7 +89,8 @@ def test_page_that_is_read_in_mixed_blocks_equals_the_sorted_list(
     for small_block in (1, 2, 16):
         with patch.multiple(key_listing, MAX_SHORT_BLOCKS=1, MIXED_BLOCK=5, SMALL_BLOCK=small_block):
             page = objects_page(db, 2, prefix, delimiter, "", limit)
-        assert (names(page), page.truncated) == (wanted[:limit], len(wanted) > limit)
+        assert names(page) == wanted[:limit]
+        assert page.truncated == (len(wanted) > limit)
 
 
 tricky = st.sampled_from(

@@ -170,7 +170,8 @@ class EngineAgainstDict(RuleBasedStateMachine):
             )
         )
         wanted = model_listing(self.objects, prefix, delimiter, after)
-        assert (names(page), page.truncated) == (wanted[:3], len(wanted) > 3)
+        assert names(page) == wanted[:3]
+        assert page.truncated == (len(wanted) > 3)
 
     @invariant()
     def every_object_reads_as_its_bytes(self) -> None:
@@ -178,7 +179,8 @@ class EngineAgainstDict(RuleBasedStateMachine):
             return
         for key, body in self.objects.items():
             found = self.run(self.store.object(self.bucket, key, data=True))
-            assert (found.size, self.run(self.read(found))) == (len(body), body)
+            assert self.run(self.read(found)) == body
+            assert found.size == len(body)
 
     def teardown(self) -> None:
         if not hasattr(self, "bucket"):

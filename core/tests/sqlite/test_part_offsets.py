@@ -56,7 +56,8 @@ async def test_late_parts_cost_as_much_as_early_ones(start_engine: Any, is_nativ
     for number in NUMBERS:
         steps.append(0)
         start, part = await engine.part(segments, number)
-        assert (start, part.size) == (offset_of(number), number)
+        assert start == offset_of(number)
+        assert part.size == number
         if not is_native:
             await engine.segments(segments, start=start, length=part.size)
     assert sum(steps[PARTS // 2 :]) < 1.3 * sum(steps[: PARTS // 2])

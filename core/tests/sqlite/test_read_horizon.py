@@ -39,7 +39,8 @@ def test_oldest_reader_of_all_counts(two: Any) -> None:
         first.seq = 9
         with second.reading():
             first.seq = 12
-            assert (first.oldest(), second.oldest()) == (5, 5)
+            assert first.oldest() == 5
+            assert second.oldest() == 5
         assert first.oldest() == 5
     assert first.oldest() == 12
 
@@ -50,12 +51,14 @@ def test_oldest_of_three_readers_counts_in_any_order_of_their_ends(two: Any, ord
     for seq in (1, 2, 3):
         first.seq = seq
         assert first.hold() == seq
-        assert (first.oldest(), second.oldest()) == (1, 1)
+        assert first.oldest() == 1
+        assert second.oldest() == 1
     first.seq = 4
     for count, seq in enumerate(order, 1):
         first.release(seq)
         oldest = min(order[count:], default=4)
-        assert (first.oldest(), second.oldest()) == (oldest, oldest)
+        assert first.oldest() == oldest
+        assert second.oldest() == oldest
 
 
 @pytest.mark.parametrize("names", ["abc", "bca", "cab"])

@@ -100,7 +100,8 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         before = sites[to].db.serialize()
         with pytest.raises(Refused) as refused:
             sites[to].write(Replica(version=version, modified=modified), **kind)
-        assert (refused.value.reason, sites[to].db.serialize()) == (Reason.REPLICA_EXISTS, before)
+        assert refused.value.reason == Reason.REPLICA_EXISTS
+        assert sites[to].db.serialize() == before
 
     for _ in range(80):
         own = chance.randrange(2)
@@ -131,7 +132,8 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
                 expected[own].remove((modified, version))
                 assert version not in held
             except Refused as refused:
-                assert (refused.reason, version in held) == (Reason.LOCKED, True)  # noqa: PT017
+                assert refused.reason == Reason.LOCKED  # noqa: PT017 (either outcome is valid)
+                assert version in held
         assert site.order() == sorted(expected[own])
     for own, site in enumerate(sites):
         while under_way[own]:
@@ -176,7 +178,8 @@ def test_replica_without_room_below_a_newer_version_is_refused(
     before = site.db.serialize()
     with pytest.raises(Refused) as refused:
         site.write(replica(999), marker=marker)
-    assert (refused.value.reason, site.db.serialize()) == (Reason.BUCKET_STATE, before)
+    assert refused.value.reason == Reason.BUCKET_STATE
+    assert site.db.serialize() == before
     assert site.order()[-1] == (1000, latest)
 
 

@@ -101,7 +101,8 @@ async def test_delete_objects_reports_only_the_damaged_key(tmp_path: Path) -> No
         result = await client.document("POST", "/box", {"delete": ""}, f"<Delete>{body}</Delete>".encode())
     assert [key.text for key in result.iterfind("{*}Deleted/{*}Key")] == ["a", "c"]
     (error,) = result.findall("{*}Error")
-    assert (error.findtext("{*}Key"), error.findtext("{*}Code")) == ("b", "InternalError")
+    assert error.findtext("{*}Key") == "b"
+    assert error.findtext("{*}Code") == "InternalError"
     assert "bleepstore status" in error.findtext("{*}Message")
 
 

@@ -269,10 +269,12 @@ async def test_what_an_older_version_wrote_is_counted_at_the_next_start(
     )
     engine = await start_engine()
     used = await engine.usage(bucket.owner, bucket.id)
-    assert (used.objects, used.bytes) == (2, 15)
+    assert used.objects == 2
+    assert used.bytes == 15
     assert await engine.is_counted(bucket)
     used = await engine.usage(bucket.owner)
-    assert (used.objects, used.bytes) == (2, 15)
+    assert used.objects == 2
+    assert used.bytes == 15
 
 
 async def test_migration_that_is_cut_off_changes_nothing(

@@ -25,7 +25,8 @@ from bleepstore.testing.metadata.search_tests import ORDERS, _all
 )
 def test_fold_removes_case_and_accents(text, folded):
     many = "".join(map(chr, range(0x1EA0, 0x1EFA)))  # more characters than are replaced one by one
-    assert (fold(text), fold(text + many)) == (folded, folded + fold(many))
+    assert fold(text) == folded
+    assert fold(text + many) == folded + fold(many)
 
 
 def matches(key, word):

@@ -206,7 +206,8 @@ async def test_exception_in_one_command_leaves_its_group_alone(start: Any) -> No
     watched.go.set()
     done = await settled(first, *rest)
     assert [type(result) for result in done] == [Committed, Committed, MetadataUnavailable, Committed]
-    assert [done[1].seq, done[3].seq] == [3, 4]
+    assert done[1].seq == 3
+    assert done[3].seq == 4
     assert isinstance((await settled(writer.submit(put(4))))[0], Committed)
 
 

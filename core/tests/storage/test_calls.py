@@ -134,22 +134,29 @@ def test_transient_http_statuses_are_unavailable_and_others_are_failures():
 def test_full_buffer_accepts_no_more_bytes():
     block = Buffers(4, 8).take(4)
     assert block.append(memoryview(b"ab")) == 2
-    assert (block.room, len(block)) == (2, 2)
+    assert block.room == 2
+    assert len(block) == 2
     assert block.append(memoryview(b"cdef")) == 2
-    assert (block.room, block[:], block[1:3]) == (0, b"abcd", b"bc")
+    assert block.room == 0
+    assert block[:] == b"abcd"
+    assert block[1:3] == b"bc"
 
 
 def test_large_buffer_behaves_like_a_small_one():
     block = Buffers(MIB, MIB).take(MIB)
     assert block.append(memoryview(b"ab")) == 2
     assert block.append(memoryview(bytes(MIB))) == MIB - 2
-    assert (block.room, len(block), block[:4]) == (0, MIB, b"ab\0\0")
+    assert block.room == 0
+    assert len(block) == MIB
+    assert block[:4] == b"ab\0\0"
 
 
 def test_slice_of_a_buffer_is_of_what_is_filled():
     block = Buffers(4, 8).take(4)
     block.append(memoryview(b"ab"))
-    assert (block[:], block[1:10], block[2:]) == (b"ab", b"b", b"")
+    assert block[:] == b"ab"
+    assert block[1:10] == b"b"
+    assert block[2:] == b""
 
 
 def test_released_buffer_is_reused():
@@ -165,7 +172,8 @@ def test_released_buffer_is_reused():
     assert not buffers.scarce
     again = buffers.take(100)
     assert again.data is data
-    assert (again.room, len(again)) == (100, 0)
+    assert again.room == 100
+    assert len(again) == 0
 
 
 def test_no_more_than_half_the_limit_is_kept_for_later():

@@ -139,7 +139,8 @@ def test_written_file_is_private_or_like_the_old_one(tmp_path):
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     path.chmod(0o640)
     write_file(path, b"second", like=path.stat())
-    assert (stat.S_IMODE(path.stat().st_mode), path.read_bytes()) == (0o640, b"second")
+    assert stat.S_IMODE(path.stat().st_mode) == 0o640
+    assert path.read_bytes() == b"second"
 
 
 @pytest.mark.parametrize("replace", [True, False])

@@ -33,7 +33,9 @@ async def test_write_is_sealed_and_published(backend, service):
     await write.write(b"abcdef")
     assert await write.seal() == "of 6"
     blob = await write.publish(expect="")
-    assert (blob.name, blob.size, blob.token) == (NAME, 6, "write")
+    assert blob.name == NAME
+    assert blob.size == 6
+    assert blob.token == "write"
     assert b"".join(service.sent) == b"abcdef"
     assert all(name.startswith("bleepstore-test") for name in service.threads)
 
@@ -179,7 +181,8 @@ async def test_discard_is_done_to_the_end_when_cancelled_and_once(backend, servi
     assert not write.released
     go.set()
     await write.discard()
-    assert (service.token, service.steps.count("delete")) == ("", 1)
+    assert service.token == ""
+    assert service.steps.count("delete") == 1
 
 
 async def test_discard_waits_for_a_thread_without_a_timeout(backend, service, monkeypatch):

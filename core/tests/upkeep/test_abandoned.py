@@ -51,12 +51,15 @@ async def test_abandoned_blobs_are_removed_one_round_after_they_were_found(servi
     writes = AbandonedWrites()
     left.leave("unknown")
     assert await writes.round(services) == 0
-    assert (set(left.memory.blobs), left.names) == ({"unknown"}, ["unknown"])
+    assert set(left.memory.blobs) == {"unknown"}
+    assert left.names == ["unknown"]
     left.leave("later")
     assert await writes.round(services) == 1
-    assert (set(left.memory.blobs), left.names) == ({"later"}, ["later"])
+    assert set(left.memory.blobs) == {"later"}
+    assert left.names == ["later"]
     assert await writes.round(services) == 1
-    assert (set(left.memory.blobs), left.names) == (set(), [])
+    assert set(left.memory.blobs) == set()
+    assert left.names == []
     assert await writes.round(services) == 0
 
 
@@ -69,7 +72,8 @@ async def test_abandoned_blobs_with_a_row_are_kept(services, left, store, bucket
     await store.delete(bucket, "gone")
     await writes.round(services)
     assert await writes.round(services) == 1
-    assert (set(left.memory.blobs), left.names) == ({"object", "part", "garbage"}, [])
+    assert set(left.memory.blobs) == {"object", "part", "garbage"}
+    assert left.names == []
 
 
 async def test_blob_whose_row_arrives_after_the_first_round_is_kept(services, left, store, bucket):
@@ -78,14 +82,16 @@ async def test_blob_whose_row_arrives_after_the_first_round_is_kept(services, le
     await writes.round(services)
     await store.put(bucket, "key", blob="late")
     assert await writes.round(services) == 0
-    assert (set(left.memory.blobs), left.names) == ({"late"}, [])
+    assert set(left.memory.blobs) == {"late"}
+    assert left.names == []
 
 
 async def test_abandoned_blob_on_a_missing_disk_stays_in_the_journal(services, left, monkeypatch):
     monkeypatch.setattr(left, "delete", AsyncMock(side_effect=DiskUnavailable("not mounted")))
     writes = AbandonedWrites()
     left.leave("blob")
-    assert [await writes.round(services), await writes.round(services)] == [0, 0]
+    assert await writes.round(services) == 0
+    assert await writes.round(services) == 0
     assert left.names == ["blob"]
 
 
@@ -95,11 +101,13 @@ async def test_abandoned_blob_that_cannot_be_removed_is_retried_and_blocks_no_ot
     left.stuck = "b"
     await writes.round(services)
     assert await writes.round(services) == 2
-    assert (set(left.memory.blobs), left.names) == ({"b"}, ["b"])
+    assert set(left.memory.blobs) == {"b"}
+    assert left.names == ["b"]
     assert "a bad sector" in caplog.text
     left.stuck = ""
     assert await writes.round(services) == 1
-    assert (set(left.memory.blobs), left.names) == (set(), [])
+    assert set(left.memory.blobs) == set()
+    assert left.names == []
 
 
 async def test_node_gets_latest_metadata_before_it_checks_abandoned_blobs(
@@ -112,4 +120,5 @@ async def test_node_gets_latest_metadata_before_it_checks_abandoned_blobs(
     await writes.round(services)
     node.missing.append(lambda: store.put(bucket, "key", blob="committed"))
     assert await writes.round(services) == 0
-    assert (set(left.memory.blobs), left.names) == ({"committed"}, [])
+    assert set(left.memory.blobs) == {"committed"}
+    assert left.names == []

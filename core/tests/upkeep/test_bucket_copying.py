@@ -154,7 +154,8 @@ async def test_task_finishes_a_fork_before_it_releases_the_dropped_source(servic
     await store.apply(DropBucket, target=snapshot)
     assert not await drop_rows(services, snapshot)
     await finish_all(services)
-    assert (await state_of(store, fork), await state_of(store, snapshot)) == (("ready", 3), None)
+    assert await state_of(store, fork) == ("ready", 3)
+    assert await state_of(store, snapshot) is None
 
 
 async def test_task_finds_work_from_before_and_after_its_start(services, store, snapshot):
@@ -213,7 +214,8 @@ async def test_reader_and_writer_need_the_same_bytes_for_a_copy(services, store,
     used, needed = map(int, re.findall(r"(?:has|needs) (\d+)", of_writer.value.detail))
     await quota(max_bytes=used + needed - 1)
     commands.clear()
-    assert (await try_copies(services, versioned, 1), commands) == ([Reason.QUOTA_EXCEEDED], [])
+    assert await try_copies(services, versioned, 1) == [Reason.QUOTA_EXCEEDED]
+    assert commands == []
     await quota(max_bytes=used + needed)
     assert await try_copies(services, versioned, 1) == [None]
     assert await try_copies(services, versioned, 1) == [Reason.BUCKET_EXISTS]

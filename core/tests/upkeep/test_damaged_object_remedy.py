@@ -28,4 +28,5 @@ def test_remedy_for_a_lost_part_is_to_abort_its_upload(tmp_path):
         SimpleNamespace(services=services, bucket_name="b", key="k", query=query), Damaged("lost")
     )
     (problem,) = services.problems.recorded()
-    assert (problem.subject, problem.remedy.split()[0]) == ("b/k (upload 7)", "Abort")
+    assert problem.subject == "b/k (upload 7)"
+    assert problem.remedy.split()[0] == "Abort"

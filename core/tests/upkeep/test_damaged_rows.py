@@ -24,8 +24,10 @@ async def test_abandoned_blob_of_damaged_row_is_kept(services_of, store, bucket,
     await store.put(bucket, "key", blob="object")
     await store.part(await store.begin(bucket, "key"), 1, blob="part")
     change(damage)
-    assert [await writes.round(services), await writes.round(services)] == [0, 0]
-    assert (set(left.memory.blobs), left.names) == ({"object", "part"}, ["object", "part"])
+    assert await writes.round(services) == 0
+    assert await writes.round(services) == 0
+    assert set(left.memory.blobs) == {"object", "part"}
+    assert left.names == ["object", "part"]
     assert Problems(tmp_path).recorded("damaged-metadata")
 
 

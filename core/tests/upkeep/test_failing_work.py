@@ -71,7 +71,8 @@ async def test_task_that_keeps_failing_is_a_problem_until_it_runs(services, stor
         store.now += GRACE_PERIOD
         await fail(1)
         (problem,) = await FailingWork.of(services).problems()
-        assert (problem.id, "ValueError" in problem.text) == ("task-failing:indexer", True)
+        assert problem.id == "task-failing:indexer"
+        assert "ValueError" in problem.text
         assert "secret" not in problem.text
         monkeypatch.setattr(failing_work, "MAX_HOLD", 0.01)
         await fail(1)
@@ -119,7 +120,8 @@ async def test_sink_that_hangs_is_a_problem(services, sink, monkeypatch):
     delivering = asyncio.create_task(deliver_events(services, sink))
     await async_wait_for(lambda: ids(services))
     sink.released.set()
-    assert (await delivering, await ids(services)) == (1, [])
+    assert await delivering == 1
+    assert await ids(services) == []
 
 
 async def test_waiting_events_of_a_removed_sink_are_a_loss(services, sink):
@@ -154,5 +156,6 @@ async def test_many_accounts_share_one_problem(services):
 
     cases = [(f"{account:03}", f"case\n{n}") for account in range(100) for n in range(10)]
     problems = by_account(services, cases, problem)
-    assert (len(problems), problems[-1].subject) == (MAX_ACCOUNTS + 1, MORE)
+    assert len(problems) == MAX_ACCOUNTS + 1
+    assert problems[-1].subject == MORE
     assert problems[0].text == "case 0; case 1; case 2; and 7 more"

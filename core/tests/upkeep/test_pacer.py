@@ -39,7 +39,8 @@ class Server:
 @pytest.mark.parametrize("use", [0, 0.08])
 async def test_work_without_clients_or_with_a_polling_one_is_not_delayed(use):
     server = Server(use)
-    assert (await server.delay_after(0.01), server.pacer.scale) == (0, 1)
+    assert await server.delay_after(0.01) == 0
+    assert server.pacer.scale == 1
 
 
 @pytest.mark.parametrize(

@@ -66,8 +66,10 @@ async def test_task_without_a_batch_limit_always_pauses(monkeypatch, services):
 
 async def test_tasks_run_at_start_and_then_at_the_configured_interval(monkeypatch, services):
     failing, *rounds, copies = tasks_of(interval=17)
-    assert (copies.name, copies.per) == ("copies", "store")
-    assert (failing.name, failing.per) == ("failing-work", "store")
+    assert copies.name == "copies"
+    assert copies.per == "store"
+    assert failing.name == "failing-work"
+    assert failing.per == "store"
     assert [task.name for task in rounds] == ["intents", "garbage", "abandoned", "uploads"]
     for task in rounds:
         assert await pause_of(monkeypatch, task.run, services) == 17
@@ -79,7 +81,8 @@ async def test_only_the_process_with_the_writer_role_works_and_the_next_takes_ov
     """With two workers, the second one starts the tasks when the first one has ended."""
     worker = make_engine()
     await worker.start()
-    assert (store.engine.is_writer, worker.is_writer) == (True, False)
+    assert store.engine.is_writer is True
+    assert worker.is_writer is False
     first = await put_blob("a")
     second = await put_blob("b")
     await store.delete(bucket, "a")

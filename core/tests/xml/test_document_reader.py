@@ -31,7 +31,8 @@ XML_BYTES = Settings().server.limits.xml_bytes
 def assert_malformed(shape: type, document: bytes) -> None:
     with pytest.raises(S3Error) as caught:
         xml.read(shape, document)
-    assert (caught.value.code, caught.value.status) == ("MalformedXML", 400)
+    assert caught.value.code == "MalformedXML"
+    assert caught.value.status == 400
 
 
 # --- differences between clients --------------------------------------------------------------------

@@ -130,7 +130,10 @@ def test_alternating_clients_have_their_own_names(as_json: bool) -> None:
     for line, (user, address, ms) in zip(written[0].split("\n"), expected, strict=True):
         if as_json:
             one = json.loads(line)
-            assert (one["user"], one["address"], one["ms"], one["in"]) == (user, address, float(ms), 0)
+            assert one["user"] == user
+            assert one["address"] == address
+            assert one["ms"] == float(ms)
+            assert one["in"] == 0
         else:
             assert f' user="{user}" from="{address}" in=0 out=5 ms={ms} id=ID' in line
 

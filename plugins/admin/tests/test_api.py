@@ -84,11 +84,13 @@ async def test_every_call_without_signature_of_administrator_is_refused(client: 
         reply = await client.send(row.method, path, keys)
         if row.name in ("ListOwnFolders", "ListIamRights") and keys is OTHER:  # for everybody who signs
             member = "folders" if row.name == "ListOwnFolders" else "actions"
-            assert (reply.status_code, reply.json()[member]) == (200, [])
+            assert reply.status_code == 200
+            assert reply.json()[member] == []
         elif row.name == "CheckMoveFiles" and keys is OTHER:  # for everybody, but it needs a body
             assert reply.status_code == 400
         else:
-            assert (reply.status_code, reply.json()["code"]) == (403, code)
+            assert reply.status_code == 403
+            assert reply.json()["code"] == code
 
 
 async def test_only_administrators_learn_which_calls_exist(client: Client) -> None:
@@ -99,18 +101,22 @@ async def test_only_administrators_learn_which_calls_exist(client: Client) -> No
         ("TRACE", "/server", 405, "MethodNotAllowed"),
     ):
         reply = await client.send(method, path)
-        assert (reply.status_code, reply.json()["code"]) == (status, code)
+        assert reply.status_code == status
+        assert reply.json()["code"] == code
         assert set(reply.json()) == {"code", "message", "request_id"}
         assert (await client.send(method, path, None)).json()["code"] == "AccessDenied"
 
 
 async def test_unknown_parameters_and_members_are_refused(client: Client) -> None:
     reply = await client.send("GET", "/server", params={"verbose": "1"})
-    assert (reply.status_code, "verbose" in reply.json()["message"]) == (400, True)
+    assert reply.status_code == 400
+    assert "verbose" in reply.json()["message"]
     reply = await client.send("GET", "/server", content=["no object"])
-    assert (reply.status_code, reply.json()["code"]) == (400, "InvalidRequest")
+    assert reply.status_code == 400
+    assert reply.json()["code"] == "InvalidRequest"
     reply = await client.send("GET", "/server", content={"a": "b" * 70_000})
-    assert (reply.status_code, reply.json()["code"]) == (400, "EntityTooLarge")
+    assert reply.status_code == 400
+    assert reply.json()["code"] == "EntityTooLarge"
 
 
 async def test_signers_of_other_services_work_too(client: Client) -> None:
@@ -136,7 +142,8 @@ async def test_quota_of_a_bucket_is_set_and_holds(client: Client, caplog: pytest
     assert quota.items() <= reply.json().items()
     assert (await client.get("/buckets"))["buckets"] == [reply.json()]
     refused = await client.send("PUT", "/lake/key", prefix="", content="more than ten bytes")
-    assert (refused.status_code, "QuotaExceeded" in refused.text) == (403, True)
+    assert refused.status_code == 403
+    assert "QuotaExceeded" in refused.text
 
 
 async def test_quota_of_an_account_is_set_by_its_access_key(client: Client) -> None:

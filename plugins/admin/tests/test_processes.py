@@ -47,7 +47,10 @@ async def test_other_process_is_seen_until_it_dies_and_its_requests_after_that(p
         assert other.stdout is not None
         assert other.stdout.readline() == b"ready\n"
         own, found = processes.living()
-        assert (own.pid, found.pid, found.started, processes.started) == (os.getpid(), other.pid, 7, 3)
+        assert own.pid == os.getpid()
+        assert found.pid == other.pid
+        assert found.started == 7
+        assert processes.started == 3
         assert processes.reports(found) == {"scrub": TaskReport(5, "x" * module.MAX_TEXT, 0.5)}
         other.kill()
     assert [one.pid for one in processes.living()] == [os.getpid()]
@@ -61,7 +64,8 @@ async def test_oldest_lines_are_overwritten_and_remaining_ones_are_complete(proc
         processes.record("\n".join(lines[at : at + 100]))
         if at % 1000 == 0:
             found, missed = processes.recorded(position, processes.position())
-            assert (found[-1].decode(), missed) == (lines[at + 99], False)
+            assert found[-1].decode() == lines[at + 99]
+            assert missed is False
             position = processes.position()
     found, missed = processes.recorded({}, processes.position())
     assert missed
@@ -75,7 +79,8 @@ async def test_failures_are_kept_while_other_requests_overwrite_each_other(proce
     for _ in range(3):
         processes.record("x" * (REQUESTS.size - 1))
     found, missed = processes.recorded({}, processes.position())
-    assert (found[-1], missed) == (b"refused", True)
+    assert found[-1] == b"refused"
+    assert missed is True
     processes.record("again", FAILURES)
     found, _ = processes.recorded(begin, processes.position())
     assert found[-1] == b"again"

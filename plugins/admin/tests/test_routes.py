@@ -40,12 +40,14 @@ async def get(path: str, given: Any) -> httpx.Response:
 
 async def test_live_answers_without_a_signature():
     reply = await get("/_bleepstore/health/live", services())
-    assert (reply.status_code, reply.json()) == (200, {"status": "live"})
+    assert reply.status_code == 200
+    assert reply.json() == {"status": "live"}
 
 
 async def test_ready_answers_200_if_metadata_and_storage_work():
     reply = await get("/_bleepstore/health/ready", services())
-    assert (reply.status_code, reply.json()) == (200, {"status": "ready"})
+    assert reply.status_code == 200
+    assert reply.json() == {"status": "ready"}
 
 
 async def test_ready_answers_503_with_the_reason():

@@ -81,5 +81,7 @@ def test_error_of_key_service_keeps_its_code_and_hides_the_identity(
     with pytest.raises(expected) as caught, translated("bucket/key"):
         raise ClientError(answer, "PutObject")
     if isinstance(fault := caught.value, EncryptionRefused):
-        assert (fault.status, fault.code, fault.__notes__) == (status, code, [message])
+        assert fault.status == status
+        assert fault.code == code
+        assert fault.__notes__ == [message]
         assert "user/gateway" not in str(fault)

@@ -134,7 +134,8 @@ async def test_check_after_a_write_without_room_asks_for_room(storage: AwsBacken
     for size in (MIB, 0):
         await storage.check()
         sent = faults.seen[-1]
-        assert (sent.method, len(sent.body) > MIB) == ("PUT", size > 0)
+        assert sent.method == "PUT"
+        assert (len(sent.body) > MIB) == (size > 0)
 
 
 def _remove(storage: AwsBackend, name: str) -> None:
@@ -349,7 +350,9 @@ async def test_failed_discard_is_left_to_upkeep(
 async def test_listing_has_no_etags_as_it_does_not_tell_what_is_encrypted(storage: AwsBackend) -> None:
     blob = await put(storage)
     (found,) = [found async for found in storage.objects("bucket")]
-    assert (found.token, found.etag, found.fingerprint) == (blob.token, None, "")
+    assert found.token == blob.token
+    assert found.etag is None
+    assert found.fingerprint == ""
 
 
 async def test_stat_of_an_object_encrypted_by_kms_has_no_etag(storage: AwsBackend, faults: Faults) -> None:

@@ -102,7 +102,9 @@ async def test_listing_decides_what_a_refused_head_does_not(
     faults.arm(refused(status), times=99, method="HEAD")
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.key, found.token, found.size) == ("key", blob.token, blob.size)
+    assert found.key == "key"
+    assert found.token == blob.token
+    assert found.size == blob.size
     if status == 400:
         assert await storage.stat("bucket/ke") is None
         faults.arm(refused(400, "XMinioInvalidObjectName"), method="GET", target="list-type")

@@ -76,11 +76,13 @@ async def test_parts_become_the_object_that_the_clouds_own_sdk_reads(
     assert await staged.seal() == TAG
     blob = await staged.publish(expect="")
     await staged.settle()
-    assert (blob.token, blob.size) == (TAG, len(WHOLE))
+    assert blob.token == TAG
+    assert blob.size == len(WHOLE)
     assert await read(blob) == WHOLE
     found = upstream(blob.name)
     assert found["Body"] == WHOLE
-    assert (found["ContentType"], found["Metadata"]) == ("text/x-thing", {"a": "b"})
+    assert found["ContentType"] == "text/x-thing"
+    assert found["Metadata"] == {"a": "b"}
     assert uploads() == []
     await storage.abort_upload(upload)
     assert await read(blob) == WHOLE
@@ -179,7 +181,8 @@ async def test_a_copy_has_the_headers_and_metadata_that_are_given(
     await staged.settle()
     assert await read(blob) == b"bytes"
     found = upstream(blob.name)
-    assert (found["ContentType"], found["Metadata"]) == ("text/x-thing", {"a": "b"})
+    assert found["ContentType"] == "text/x-thing"
+    assert found["Metadata"] == {"a": "b"}
 
 
 async def test_a_copy_onto_itself_replaces_headers(

@@ -148,7 +148,9 @@ async def test_stat_tells_the_token_the_fingerprint_and_all_that_was_given(
     await staged.settle()
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.bucket, found.key, found.size) == ("bucket", "a/key with ü", len(data))
+    assert found.bucket == "bucket"
+    assert found.key == "a/key with ü"
+    assert found.size == len(data)
     assert found.token == blob.token
     assert found.fingerprint == sealed == tag
     assert found.etag == tag

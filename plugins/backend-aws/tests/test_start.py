@@ -201,7 +201,8 @@ async def test_objects_that_are_there_already_wait_for_import(
     await storage.start(STORE, fresh=True)
     found = await storage.stat(storage.name_of("bucket", "key"))
     assert found is not None
-    assert (found.size, found.metadata) == (5, {"a": "b"})
+    assert found.size == 5
+    assert found.metadata == {"a": "b"}
     await storage.stop()
 
 

@@ -41,7 +41,8 @@ def test_connection_string_of_another_account_is_not_taken():
 
 def test_account_and_key_of_the_environment_are_taken():
     found = client({"AZURE_STORAGE_ACCOUNT": "mine", "AZURE_STORAGE_KEY": KEY})
-    assert (found.account_name, found.credential.account_key) == ("mine", KEY)
+    assert found.account_name == "mine"
+    assert found.credential.account_key == KEY
 
 
 def test_shared_access_signature_of_the_environment_is_taken():

@@ -60,7 +60,9 @@ async def complete(
     blob = await staged.publish(expect=expect)
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.fingerprint, found.token, found.size) == (fingerprint, blob.token, blob.size)
+    assert found.fingerprint == fingerprint
+    assert found.token == blob.token
+    assert found.size == blob.size
     await staged.settle()
     await storage.abort_upload(upload)
     return blob
@@ -86,7 +88,8 @@ async def test_parts_of_any_size_become_one_object(storage: AzureBackend, contai
     assert properties.content_settings.content_type == "text/x"
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.etag, dict(found.metadata)) == (None, {"with-dash": "é"})
+    assert found.etag is None
+    assert dict(found.metadata) == {"with-dash": "é"}
 
 
 async def test_upload_of_nothing_but_an_empty_part_is_an_empty_object(storage: AzureBackend):

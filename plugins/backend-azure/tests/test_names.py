@@ -138,7 +138,9 @@ async def test_azure_holds_the_key(make: Callable[..., AzureBackend], container:
     await staged.write(key.encode())
     blob = await staged.publish(expect="")
     (found,) = [item async for item in storage.objects("bucket", prefix=key[:5])]
-    assert (found.key, found.name, dict(found.metadata)) == (key, blob.name, metadata)
+    assert found.key == key
+    assert found.name == blob.name
+    assert dict(found.metadata) == metadata
     assert await storage.stat(blob.name) == found
     reader = await storage.open(blob)
     assert [piece async for piece in reader] == [key.encode()]

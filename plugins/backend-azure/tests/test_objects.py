@@ -55,7 +55,8 @@ async def test_object_is_a_blob_with_type_metadata_and_digest(
     found = client.get_blob_properties()
     settings = found.content_settings
     assert client.download_blob(decompress=False).readall() == body
-    assert (settings.content_type, settings.cache_control) == ("text/csv", "no-cache")
+    assert settings.content_type == "text/csv"
+    assert settings.cache_control == "no-cache"
     assert settings.content_encoding == "gzip"
     assert bytes(settings.content_md5) == hashlib.md5(body).digest()
     assert found.metadata == {"with_x002d_dash": "=?UTF-8?B?w6k=?=", "plain": "v"}
@@ -71,7 +72,9 @@ async def test_blob_of_others_is_an_object(storage: AzureBackend, container: Con
     container.get_blob_client("some/where/loose").upload_blob(b"in no bucket")
     assert [name async for name in storage.buckets()] == ["theirs", ""]
     (found,) = [item async for item in storage.objects("theirs")]
-    assert (found.key, found.size, found.etag) == ("a key", 6, hashlib.md5(b"theirs").hexdigest())
+    assert found.key == "a key"
+    assert found.size == 6
+    assert found.etag == hashlib.md5(b"theirs").hexdigest()
     assert dict(found.headers) == {"content-type": "text/x"}
     assert dict(found.metadata) == {"Name": "v"}
     reader = await storage.open(Blob(name=found.name, size=found.size, token=found.token))

@@ -68,7 +68,8 @@ def test_changed_file_is_left_to_a_thread(cached: CachedFiles, tmp_path: Path, c
         path.unlink()
     if change == "pipe":
         os.mkfifo(path)
-    assert (cached.read(blob, 0, None), cached.is_current(blob)) == (None, False)
+    assert cached.read(blob, 0, None) is None
+    assert cached.is_current(blob) is False
 
 
 def test_new_network_mount_ends_reads_without_thread(
@@ -78,7 +79,8 @@ def test_new_network_mount_ends_reads_without_thread(
     blob = blob_with(tmp_path, b"content")
     cached.is_current(blob)
     set_mounts(monkeypatch, "/ ext4", f"{tmp_path}/bucket nfs4")
-    assert (cached.read(blob, 0, None), cached.is_current(blob)) == (None, False)
+    assert cached.read(blob, 0, None) is None
+    assert cached.is_current(blob) is False
 
 
 @pytest.mark.parametrize(

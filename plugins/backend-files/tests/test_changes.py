@@ -56,7 +56,8 @@ async def test_file_that_appears_during_a_write_is_not_replaced(share, monkeypat
         assert path.read_bytes() == b"theirs"
         path.unlink()
         await staged.publish(expect="")
-    assert (share.names(), path.read_bytes()) == (["a", "a/k"], b"ours")
+    assert share.names() == ["a", "a/k"]
+    assert path.read_bytes() == b"ours"
 
 
 async def test_file_that_appears_just_before_the_link_is_not_replaced(share, monkeypatch):
@@ -64,7 +65,8 @@ async def test_file_that_appears_just_before_the_link_is_not_replaced(share, mon
     monkeypatch.setattr(os, "link", lambda *names, **more: (share.write("k"), link(*names, **more)))
     with pytest.raises(TokenMismatch):
         await share.put("k")
-    assert (share.names(), (share.bucket / "k").read_bytes()) == (["k"], b"theirs")
+    assert share.names() == ["k"]
+    assert (share.bucket / "k").read_bytes() == b"theirs"
 
 
 @pytest.mark.parametrize("missed_looks", [0, 1])
@@ -123,7 +125,8 @@ async def test_copy_onto_itself_does_not_undo_a_change(share):
     with pytest.raises(BlobMissing):
         await staged.publish(expect=(await share.blob("k")).token)
     await staged.discard()
-    assert (share.names(), path.read_bytes()) == (["k"], b"newer than the copy")
+    assert share.names() == ["k"]
+    assert path.read_bytes() == b"newer than the copy"
 
 
 async def test_other_hard_link_keeps_the_old_bytes(share):

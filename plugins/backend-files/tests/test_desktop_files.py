@@ -12,7 +12,8 @@ async def test_files_outside_of_the_keys_are_not_reported_and_keep_no_bucket(sha
     for folder in ("..", ".bleepstore-tmp", ".bleepstore-escaped"):
         share.write(f"{folder}/{name}")
     await share.delete("a//k")
-    assert (await share.backend.scan_buckets(), await share.scan()) == (["b"], [])
+    assert await share.backend.scan_buckets() == ["b"]
+    assert await share.scan() == []
     await share.backend.delete_bucket("b")
     assert not share.bucket.exists()
 

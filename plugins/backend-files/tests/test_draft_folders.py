@@ -90,7 +90,8 @@ async def test_file_system_without_modes_causes_one_warning(share, monkeypatch, 
     monkeypatch.setattr(draft_folders, "_warned", set())
     monkeypatch.setattr(draft_folders, "_probes", {})
     await complete(share, await put_part(share))
-    assert (share.names(), caplog.text.count("does not preserve the modes")) == (["a", "a/parts"], 1)
+    assert share.names() == ["a", "a/parts"]
+    assert caplog.text.count("does not preserve the modes") == 1
 
 
 @pytest.fixture

@@ -51,7 +51,8 @@ async def test_excluded_file_is_not_found_read_replaced_or_deleted(share, key):
     with pytest.raises(Unsupported, match=r"still contains 1 excluded name: |folder itself"):
         await backend.delete_bucket("b")
     await share.start(exclude=("!.zfs",))
-    assert (await share.read(blob), share.names()) == (b"kept", names)
+    assert await share.read(blob) == b"kept"
+    assert share.names() == names
 
 
 @both_layouts
@@ -82,7 +83,8 @@ async def test_excluded_name_at_the_top_is_no_bucket_and_no_finding(share):
         (share.root / name).mkdir()
     backend = await share.start(exclude=("venv",))
     assert await backend.scan_buckets() == ["b"]
-    assert (await backend.has_bucket("venv"), backend.is_excluded("venv/")) == (False, True)
+    assert await backend.has_bucket("venv") is False
+    assert backend.is_excluded("venv/") is True
     for change in (backend.create_bucket, backend.delete_bucket):
         with pytest.raises(Unsupported, match=r"storage\.files\.exclude"):
             await change("venv")

@@ -53,7 +53,8 @@ async def test_mode_that_changes_during_a_write_is_kept(share):
     async with share.sealed("k") as staged:
         path.chmod(0o600)
         await staged.publish()
-    assert (mode(path), path.read_bytes()) == (0o600, b"ours")
+    assert mode(path) == 0o600
+    assert path.read_bytes() == b"ours"
 
 
 @as_root
@@ -61,11 +62,13 @@ async def test_replaced_file_keeps_its_owner_and_a_new_one_does_not_get_it(share
     path = share.write("k")
     os.chown(path, OTHER, OTHER)
     await share.put("k")
-    assert (path.stat().st_uid, path.stat().st_gid) == (OTHER, OTHER)
+    assert path.stat().st_uid == OTHER
+    assert path.stat().st_gid == OTHER
     async with share.sealed("k") as staged:
         path.unlink()
         await staged.publish()
-    assert (path.stat().st_uid, path.stat().st_gid) == (0, share.bucket.stat().st_gid)
+    assert path.stat().st_uid == 0
+    assert path.stat().st_gid == share.bucket.stat().st_gid
 
 
 @as_root
@@ -99,7 +102,8 @@ async def test_invalid_attribute_is_ignored(share):
     found = await share.backend.stat("b/k")
     if not found.headers:
         pytest.skip("the temporary folder does not support extended attributes")
-    assert (found.headers, found.metadata) == ({"content-type": "a/b"}, {"name": "é"})
+    assert found.headers == {"content-type": "a/b"}
+    assert found.metadata == {"name": "é"}
     for value in (
         b"\xff",
         b"[]",
@@ -115,4 +119,5 @@ async def test_invalid_attribute_is_ignored(share):
         with (share.bucket / "k").open() as file:
             assert attributes.write(file.fileno(), attributes.OBJECT, value)
         found = await share.backend.stat("b/k")
-        assert (found.headers, found.metadata) == ({}, {}), value
+        assert found.headers == {}, value
+        assert found.metadata == {}, value

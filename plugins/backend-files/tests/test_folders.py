@@ -66,7 +66,8 @@ async def test_scan_opens_each_folder_once_and_counts_it(share, monkeypatch):
     monkeypatch.setattr(os, "open", lambda name, *a, **k: names.append(name) or original(name, *a, **k))
     monkeypatch.setattr(scanning, "PAGE", 50)
     pages = [(len(page), page.folders) async for page in share.backend.scan("b")]
-    assert (pages, names.count("a")) == ([(0, 101), (0, 100), (0, 99)], 3 * 99)
+    assert names.count("a") == 3 * 99
+    assert pages == [(0, 101), (0, 100), (0, 99)]
 
 
 async def test_scan_keeps_the_order_if_it_cannot_keep_all_folders_open(share, monkeypatch):

@@ -38,7 +38,8 @@ async def test_delete_after_restart_removes_only_folders_of_the_server(share):
     await share.start()
     await share.backend.abandoned()
     await share.delete("theirs/a/b/k")
-    assert (share.names(), notes(share)) == (["theirs"], [])
+    assert share.names() == ["theirs"]
+    assert notes(share) == []
 
 
 async def test_folder_that_the_user_created_again_stays(share):

@@ -114,7 +114,8 @@ async def test_missing_bucket_without_a_mark_is_removed_if_another_is_unchanged(
     share.write("k")
     shutil.rmtree(share.root / ".bleepstore")
     await share.start(read_only=True, fresh=True)
-    assert (await share.scan(), await share.scan("other")) == (["k"], ["file"])
+    assert await share.scan() == ["k"]
+    assert await share.scan("other") == ["file"]
     shutil.rmtree(share.bucket)  # as `git checkout` does
     if other == "empty":
         file.unlink()
@@ -202,7 +203,8 @@ async def test_first_scan_of_many_buckets_writes_the_record_once(share, monkeypa
     for name in await share.backend.scan_buckets():
         async for _ in share.backend.scan(name):
             pass
-    assert (len(writes), len(Record(share.state).folders())) == (1, 5)
+    assert len(writes) == 1
+    assert len(Record(share.state).folders()) == 5
 
 
 async def test_missing_folder_has_no_measures_and_fails_only_its_check(share):

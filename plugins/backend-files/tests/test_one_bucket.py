@@ -15,7 +15,8 @@ async def test_all_names_at_the_top_are_keys(share):
     keys = [".hidden/k", "My Photos/cat.jpg", "b/k", "loose.jpg"]
     for key in keys:
         share.write(key, key.encode())
-    assert (await share.backend.scan_buckets(), await share.scan()) == (["b"], keys)
+    assert await share.backend.scan_buckets() == ["b"]
+    assert await share.scan() == keys
     assert [await share.read(await share.blob(key)) for key in keys] == [key.encode() for key in keys]
     await share.put("New/k")
     assert (share.root / "New/k").read_bytes() == b"ours"
@@ -32,7 +33,8 @@ async def test_no_key_reaches_the_mark(share, key):
 async def test_other_bucket_is_not_found_or_created_and_the_folder_is_not_removed(share):
     share.write("other/k")
     assert not await share.backend.has_bucket("other")
-    assert (await share.backend.stat("other/k"), await share.scan("other")) == (None, [])
+    assert await share.backend.stat("other/k") is None
+    assert await share.scan("other") == []
     with pytest.raises(Unsupported, match="as the bucket b"):
         await share.backend.create_bucket("new")
     with pytest.raises(Unsupported, match="as the bucket b"):

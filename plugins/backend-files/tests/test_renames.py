@@ -39,7 +39,8 @@ async def test_rename_and_back_keeps_the_file(share, method, key):
     assert await share.read(await rename(share, "a", key)) == b"theirs"
     assert await share.scan() == [key]
     await rename(share, key, "a")
-    assert (share.names(), (share.bucket / "a").stat().st_ino) == (["a"], inode)
+    assert share.names() == ["a"]
+    assert (share.bucket / "a").stat().st_ino == inode
 
 
 async def test_file_that_appears_at_the_last_moment_is_not_replaced(share, method, monkeypatch):
@@ -69,7 +70,8 @@ async def test_link_is_removed_if_the_old_name_must_stay(share, monkeypatch):
 async def test_rename_onto_a_hard_link_removes_the_source(share):
     os.link(share.write("old"), share.bucket / "new")
     blob = await rename(share, "old", "new", (await share.blob("new")).token)
-    assert (share.names(), await share.read(blob)) == (["new"], b"theirs")
+    assert share.names() == ["new"]
+    assert await share.read(blob) == b"theirs"
 
 
 async def test_only_an_empty_folder_gives_way(share):
@@ -124,7 +126,8 @@ async def test_copy_between_mounts_keeps_date_mode_owner_and_headers(share, monk
         os.chown(old, 1234, 2345)
     old.chmod(0o2750)
     monkeypatch.setattr(renaming, "rename_exclusively", refuse(errno.EXDEV))
-    assert (await rename(share, "old", "other/new"), share.names()) == (None, ["old"])
+    assert await rename(share, "old", "other/new") is None
+    assert share.names() == ["old"]
     copy = await share.backend.stage_rename(await share.blob("old"), "b/other/new")
     assert await share.read(await copy.publish(expect="")) == b"ours"
     await copy.settle()

@@ -38,7 +38,8 @@ async def test_small_put_needs_two_thread_calls_and_syncs_its_whole_path(share, 
     opens = counted(monkeypatch, os, "open")
     syncs = counted(monkeypatch, writing, "sync_folders")
     await share.put("a/k", size=4)
-    assert (calls.call_count, syncs.call_count) == (2, 1)
+    assert calls.call_count == 2
+    assert syncs.call_count == 1
     assert opens.call_count <= 15
 
 
@@ -126,12 +127,14 @@ async def test_failed_sync_fails_each_write_of_its_group(share, monkeypatch):
 async def test_refused_name_fails_only_its_own_write(share, keys):
     (share.bucket / "link").symlink_to(share.outside / "file")
     results = dict(zip(keys, map(type, await put_all(share, keys)), strict=True))
-    assert (results, share.names()) == ({"1": Blob, "2": Blob, "link": Unsupported}, ["1", "2", "link"])
+    assert share.names() == ["1", "2", "link"]
+    assert results == {"1": Blob, "2": Blob, "link": Unsupported}
 
 
 async def test_full_disk_fails_each_draft_of_a_group_and_leaves_none(share, monkeypatch):
     monkeypatch.setattr(writing, "write_all", Mock(side_effect=OSError(errno.ENOSPC, "")))
-    assert ([*map(type, await put_all(share, "12"))], share.names()) == ([OutOfSpace] * 2, [])
+    assert [*map(type, await put_all(share, "12"))] == [OutOfSpace] * 2
+    assert share.names() == []
 
 
 @pytest.mark.parametrize(

@@ -261,7 +261,8 @@ async def test_object_changed_by_another_program_is_a_token_mismatch(
         await put(storage, expect=blob.token)
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.token.partition(".")[0], found.metadata) == (blob.token.partition(".")[0], {"new": "1"})
+    assert found.token.partition(".")[0] == blob.token.partition(".")[0]
+    assert found.metadata == {"new": "1"}
     changed = Blob(name=blob.name, size=blob.size, token=found.token)
     assert await read(storage, changed) == SMALL
     replace(stub)

@@ -90,7 +90,8 @@ async def test_copy_onto_itself_whose_answer_is_lost_is_recognised(storage: GcpB
     copied = await copy.publish(expect=blob.token)
     found = await storage.stat(copied.name)
     assert found is not None
-    assert (found.token, found.metadata) == (copied.token, {"a": "b", "new": "1"})
+    assert found.token == copied.token
+    assert found.metadata == {"a": "b", "new": "1"}
 
 
 async def test_copy_that_is_asked_again_says_what_is_missing(storage: GcpBackend, stub: Stub):

@@ -57,7 +57,8 @@ async def part(storage: GcpBackend, upload: NativeUpload, number: int, body: byt
     await staged.seal()
     blob = await staged.publish()
     await staged.settle()
-    assert (blob.size, blob.token) == (len(body), None)
+    assert blob.size == len(body)
+    assert blob.token is None
     return NativePart(number=number, blob=blob)
 
 
@@ -73,7 +74,9 @@ async def complete(
         raise
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.fingerprint, found.token, found.size) == (fingerprint, blob.token, blob.size)
+    assert found.fingerprint == fingerprint
+    assert found.token == blob.token
+    assert found.size == blob.size
     await staged.settle()
     return blob
 
@@ -100,10 +103,13 @@ async def test_parts_of_any_size_become_one_object_as_the_cloud_s_own_sdk_sees_i
     assert stored(stub) == ["bucket/key"]
     item = client(stub.endpoint).bucket(BUCKET).get_blob("some/where/bucket/key")
     assert item.download_as_bytes() == b"".join(bodies)
-    assert (item.content_type, item.metadata, item.md5_hash) == ("text/x", {"with-dash": "é"}, None)
+    assert item.content_type == "text/x"
+    assert item.metadata == {"with-dash": "é"}
+    assert item.md5_hash is None
     found = await storage.stat(blob.name)
     assert found is not None
-    assert (found.etag, dict(found.metadata)) == (None, {"with-dash": "é"})
+    assert found.etag is None
+    assert dict(found.metadata) == {"with-dash": "é"}
 
 
 async def test_upload_of_nothing_but_empty_parts_is_an_empty_object(storage: GcpBackend):

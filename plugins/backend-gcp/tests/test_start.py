@@ -180,7 +180,8 @@ async def test_object_is_as_it_was_given_to_google_s_own_sdk(
         blob = await staged.publish(expect="")
         await staged.settle()
         item = client(endpoint).bucket(BUCKET).get_blob(f"seen/{size}/bucket/a/b c")
-        assert (item.content_type, item.cache_control) == ("image/png", "no-cache")
+        assert item.content_type == "image/png"
+        assert item.cache_control == "no-cache"
         assert item.metadata == {"With-Dash": "é"}
         assert item.download_as_bytes() == data
         item.delete()
@@ -198,7 +199,8 @@ async def test_object_of_another_is_read_as_it_is(make: Callable[..., GcpBackend
     item.upload_from_string(b"their bytes", content_type="text/theirs")
     (found,) = [one async for one in storage.objects("bucket")]
     assert found == await storage.stat("bucket/theirs")
-    assert (found.headers, found.metadata) == ({"content-type": "text/theirs"}, {"their": "own"})
+    assert found.headers == {"content-type": "text/theirs"}
+    assert found.metadata == {"their": "own"}
     assert found.etag == "7399814bc75de0a4f2f29ca86e958615"
     await storage.stop()
 

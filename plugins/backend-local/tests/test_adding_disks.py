@@ -276,4 +276,5 @@ def test_forget_that_is_killed_at_any_step_leaves_a_store_that_opens(tmp_path, m
         assert not paths(root) or (identity(root)[1] == 2 and read_mark(disk))
         add_disk(root, root)
         assert paths(root) or identity(root)[1] == 1
-    assert (identity(root)[1], list(disk.iterdir())) == (1, [])
+    assert identity(root)[1] == 1
+    assert list(disk.iterdir()) == []

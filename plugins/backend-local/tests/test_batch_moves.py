@@ -58,7 +58,8 @@ async def test_batch_syncs_all_copies_and_folders_before_it_removes_a_source(sto
         steps == ["sync_file"] * 4 + ["compare"] * 4 + ["publish"] * 4 + ["sync_folder"] * 3 + ["remove"] * 4
     )
     await assert_moved(store, read, small)
-    assert (store.progress.moved_files, store.storage.journal.living()) == (4, set())
+    assert store.progress.moved_files == 4
+    assert store.storage.journal.living() == set()
 
 
 async def test_batch_next_to_clients_keeps_its_size_and_pauses_once(store, small, gate, monkeypatch):
@@ -69,7 +70,8 @@ async def test_batch_next_to_clients_keeps_its_size_and_pauses_once(store, small
     paused = gate(NewCopy, "publish")
     store.start()
     await paused.wait()
-    assert (len(list(store.root.glob("tmp/*"))), pace.await_count) == (len(small), 1)
+    assert len(list(store.root.glob("tmp/*"))) == len(small)
+    assert pace.await_count == 1
 
 
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
@@ -117,7 +119,8 @@ async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store,
     store.start()
     await async_wait_for(lambda: store.progress.waiting)
     assert [path.name for path in store.second.glob("blobs/*/*")] == [small[2].name]
-    assert (store.progress.moved_files, store.progress.is_stuck) == (3, fault == "wrong read")
+    assert store.progress.moved_files == 3
+    assert store.progress.is_stuck == (fault == "wrong read")
     assert not store.storage.path(small[2].name).exists()
 
 

@@ -91,7 +91,8 @@ async def metric(storage):
 
 async def test_large_blob_writes_all_whole_pages_directly(storage, writes):
     await store(storage, PIECES)
-    assert (writes.direct, await metric(storage)) == (WHOLE_PAGES, 1)
+    assert writes.direct == WHOLE_PAGES
+    assert await metric(storage) == 1
 
 
 async def test_blob_of_one_piece_is_written_directly(storage, writes, read):
@@ -104,7 +105,8 @@ async def test_blob_of_one_piece_is_written_directly(storage, writes, read):
 async def test_blob_is_written_directly_from_the_size_of_the_setting(storage, writes, least, is_direct):
     storage.direct_size = least
     await store(storage, PIECES)
-    assert (writes.direct > 0, await metric(storage)) == (is_direct, least > 0)
+    assert (writes.direct > 0) == is_direct
+    assert await metric(storage) == (least > 0)
 
 
 async def test_blob_of_unknown_size_is_written_directly_once_it_is_large(storage, writes):
@@ -165,7 +167,8 @@ async def test_refused_write_continues_in_the_page_cache(storage, writes, caplog
     await store(storage, PIECES)
     await store(storage, PIECES)
     assert writes.calls == after + 2
-    assert (caplog.text.count("refuses direct writes"), await metric(storage)) == (1, 0)
+    assert caplog.text.count("refuses direct writes") == 1
+    assert await metric(storage) == 0
 
 
 async def test_system_without_direct_writes_uses_the_page_cache(storage, writes, monkeypatch):
@@ -179,7 +182,8 @@ async def test_failed_write_is_not_repeated_and_leaves_nothing(storage, writes, 
     writes.fail(number, after=1)
     with pytest.raises(fault):
         await store(storage, PIECES)
-    assert (writes.calls, files()) == (2, [])
+    assert writes.calls == 2
+    assert files() == []
 
 
 @pytest.mark.parametrize(("durability", "size"), [("full", 5 * MIB), ("relaxed", 0)])
@@ -198,7 +202,8 @@ async def test_btrfs_gets_direct_writes_only_if_they_are_set(
     storage.direct_on_btrfs = is_set
     await store(storage, PIECES)
     await store(storage, PIECES, is_known=is_set)
-    assert (writes.direct, await metric(storage)) == (2 * direct, is_set)
+    assert writes.direct == 2 * direct
+    assert await metric(storage) == is_set
 
 
 @pytest.mark.parametrize(

@@ -75,7 +75,8 @@ async def test_disks_are_tried_only_after_a_write(disks, root, monkeypatch):
 )
 def test_unwritable_disk_is_critical_if_writes_fail(disks, severity, effect):
     (problem,) = disk_problems(disks)
-    assert (problem.id, problem.severity) == ("disk-unwritable:/stuck", severity)
+    assert problem.id == "disk-unwritable:/stuck"
+    assert problem.severity == severity
     assert problem.text.endswith(effect)
 
 

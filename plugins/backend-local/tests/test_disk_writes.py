@@ -259,7 +259,9 @@ async def test_write_continues_on_next_disk(storage, disks, read, in_flight, way
 async def test_failed_direct_write_continues_on_next_disk(storage, direct, disks, read, size, way, after):
     calls = disks.fail_directly(errno.ENOSPC, "second", after=after)
     assert await read(await send(await stage(storage, size), way, UNEVEN)) == DATA
-    assert (calls["second"], calls["third"] > 0, disks.files()) == (after + 1, True, {"third": 1})
+    assert calls["second"] == after + 1
+    assert calls["third"] > 0
+    assert disks.files() == {"third": 1}
 
 
 @pytest.mark.parametrize(
@@ -273,7 +275,8 @@ async def test_each_disk_avoids_direct_writes_only_if_it_has_btrfs(
     storage.direct_on_btrfs = is_set
     calls = disks.fail_directly(errno.ENOSPC, after=0)
     await send(await stage(storage))
-    assert (calls["second"] > 0, disks.files()) == (is_direct, {"second": 1})
+    assert (calls["second"] > 0) == is_direct
+    assert disks.files() == {"second": 1}
 
 
 @pytest.mark.parametrize("way", ["whole", "unverified"])
@@ -288,20 +291,25 @@ async def test_failure_after_direct_writes_continues_on_next_disk(
     written = disks.fail_directly(0, after=0)
     calls = disks.fail(operation, errno.ENOSPC, "second", module=module)
     assert await read(await send(await stage(storage, len(DATA)), way, UNEVEN)) == DATA
-    assert (calls["second"], set(written), disks.files()) == (1, {"second", "third"}, {"third": 1})
+    assert calls["second"] == 1
+    assert set(written) == {"second", "third"}
+    assert disks.files() == {"third": 1}
 
 
 async def test_direct_write_continues_if_the_next_disk_fails_during_the_copy(storage, direct, disks, read):
     calls = disks.fail_directly(errno.EIO, "second", "third", after=1)
     assert await read(await send(await stage(storage), pieces=UNEVEN)) == DATA
-    assert (calls["second"], calls["third"], disks.files()) == (2, 2, {"first": 1})
+    assert calls["second"] == 2
+    assert calls["third"] == 2
+    assert disks.files() == {"first": 1}
 
 
 async def test_direct_write_that_all_disks_refuse_leaves_nothing(storage, direct, disks, in_flight):
     disks.fail_directly(errno.ENOSPC, *disks.folders, after=1)
     with pytest.raises(OutOfSpace):
         await send(await stage(storage), pieces=UNEVEN)
-    assert (disks.files(), in_flight()) == ({}, [])
+    assert disks.files() == {}
+    assert in_flight() == []
 
 
 async def test_direct_write_keeps_its_tail_when_it_takes_space_of_database(storage, direct, disks, read):
@@ -329,7 +337,8 @@ async def test_write_that_all_disks_refuse_leaves_nothing(storage, disks, in_fli
     disks.fail("write_all", number, *disks.folders, after=1)
     with pytest.raises(fault):
         await send(await stage(storage), way)
-    assert (disks.files(), in_flight()) == ({}, [])
+    assert disks.files() == {}
+    assert in_flight() == []
 
 
 @pytest.mark.parametrize("name", ["first", "second"])
@@ -402,7 +411,8 @@ async def test_discard_after_cancelled_move_removes_both_files(storage, disks, i
     proceed.set()
     await asyncio.wait((sending,))
     assert sending.cancelled()
-    assert (disks.files(), in_flight()) == ({}, [])
+    assert disks.files() == {}
+    assert in_flight() == []
 
 
 async def test_files_leave_space_of_database_while_another_disk_has_room(storage, disks, read):

@@ -58,7 +58,8 @@ class Store:
         self.blob = await staged.publish()
         await staged.settle()
         await async_wait_for(lambda: not self.storage.journal.living())
-        self.source, self.copy = self.path(self.second), self.path(self.root)
+        self.source = self.path(self.second)
+        self.copy = self.path(self.root)
         self.set_states("active", "draining")
 
     async def write(self, target=None):
@@ -115,8 +116,11 @@ async def test_move_keeps_content_label_and_time(store, storage, read, in_flight
     label = await storage.read_label(store.blob.name)
     modified = store.source.stat().st_mtime_ns
     await store.start()
-    assert (store.state, store.files(), in_flight()) == ("drained", [store.copy], [])
-    assert (await storage.read_label(store.blob.name), store.copy.stat().st_mtime_ns) == (label, modified)
+    assert store.state == "drained"
+    assert store.files() == [store.copy]
+    assert in_flight() == []
+    assert await storage.read_label(store.blob.name) == label
+    assert store.copy.stat().st_mtime_ns == modified
     assert await read(store.blob) == DATA
 
 
@@ -149,7 +153,9 @@ async def test_blob_is_readable_at_each_step_and_stays_deleted(store, storage, g
     await storage.delete(store.blob.name)
     paused.opened.set()
     await store.task
-    assert (store.state, store.files(), in_flight()) == ("drained", [], [])
+    assert store.state == "drained"
+    assert store.files() == []
+    assert in_flight() == []
 
 
 async def test_move_of_deleted_blob_keeps_a_new_file_of_the_same_name(store, storage, gate, read):
@@ -178,7 +184,8 @@ async def test_unmount_at_each_step_loses_nothing_and_the_drain_continues(store,
     assert store.state == "draining"
     store.away.replace(store.second)
     await store.task
-    assert (store.state, store.files()) == ("drained", [store.copy])
+    assert store.state == "drained"
+    assert store.files() == [store.copy]
     assert await read(store.blob) == DATA
 
 
@@ -190,7 +197,8 @@ async def test_cancelled_drain_leaves_the_file_on_its_disk(store, gate, step):
     store.set_states("active", "active")
     paused.opened.set()
     await store.task
-    assert (store.state, store.files()) == ("active", [store.source])
+    assert store.state == "active"
+    assert store.files() == [store.source]
 
 
 async def test_good_copy_of_an_interrupted_move_is_used(store):
@@ -215,7 +223,8 @@ async def test_damaged_file_moves_as_it_is(store, storage, at):
     damage(store.source, at)
     damaged = store.source.read_bytes()
     await store.start()
-    assert (store.state, store.copy.read_bytes()) == ("drained", damaged)
+    assert store.state == "drained"
+    assert store.copy.read_bytes() == damaged
     with pytest.raises(Damaged):
         await storage.verify(store.blob)
 
@@ -280,7 +289,8 @@ async def test_file_from_a_short_cancellation_is_not_left_on_the_drained_disk(st
     store.set_states("active", "draining")
     paused.opened.set()
     await store.task
-    assert (store.state, store.files()) == ("drained", [store.copy])
+    assert store.state == "drained"
+    assert store.files() == [store.copy]
 
 
 async def test_move_works_without_room_for_the_journal(store, storage, monkeypatch):
@@ -338,7 +348,8 @@ async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gat
     await storage.verify(store.blob)  # it would keep the copy that is being removed
     removing.opened.set()
     await async_wait_for(lambda: is_lock_free(store.root))
-    assert (store.files(), await read(store.blob)) == ([store.copy], DATA)
+    assert store.files() == [store.copy]
+    assert await read(store.blob) == DATA
 
 
 async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store, storage, gate):
@@ -354,10 +365,12 @@ async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store
     store.task = asyncio.create_task(move_files(services, disks))
     await async_wait_for(lambda: list(waiting_drains(disks)))
     (problem,) = waiting_drains(disks)
-    assert (problem.subject, "removal of a file" in problem.text) == (str(store.root), True)
+    assert problem.subject == str(store.root)
+    assert "removal of a file" in problem.text
     removing.opened.set()
     await async_wait_for(lambda: read_list(store.root)[0].state == "drained")
-    assert (store.files(), list(waiting_drains(disks))) == ([store.source], [])
+    assert store.files() == [store.source]
+    assert list(waiting_drains(disks)) == []
 
 
 async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, storage, monkeypatch):

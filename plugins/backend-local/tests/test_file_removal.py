@@ -102,7 +102,9 @@ async def test_deleted_blob_is_missing_at_once_and_freed_in_steps(storage, put, 
         await read(blob)
     steps.allowed.set()
     await storage.remover.wait_until_freed()
-    assert (steps.sizes, steps.threads, unlinked(root)) == (ALL_STEPS, {"bleepstore-remove"}, [])
+    assert steps.sizes == ALL_STEPS
+    assert unlinked(root) == []
+    assert steps.threads == {"bleepstore-remove"}
 
 
 @pytest.mark.parametrize("published", [False, True])
@@ -113,14 +115,17 @@ async def test_discarded_write_is_freed_in_steps(storage, steps, files, in_fligh
         await staged.publish()
     await staged.discard()
     await storage.remover.wait_until_freed()
-    assert (steps.sizes, files(), in_flight()) == (ALL_STEPS, [], [])
+    assert steps.sizes == ALL_STEPS
+    assert files() == []
+    assert in_flight() == []
 
 
 async def test_unfinished_file_of_a_dead_process_is_freed_in_steps(storage, steps, files, large):
     large().rename(storage.temporary(secrets.token_hex(16)))
     await storage.abandoned()
     await storage.remover.wait_until_freed()
-    assert (steps.sizes, files()) == (ALL_STEPS, [])
+    assert steps.sizes == ALL_STEPS
+    assert files() == []
 
 
 async def test_backup_frees_its_unused_blobs_in_steps(storage, put, steps, files, root, monkeypatch):
@@ -130,7 +135,9 @@ async def test_backup_frees_its_unused_blobs_in_steps(storage, put, steps, files
     monkeypatch.setattr(backup_blobs, "Scan", lambda database: SimpleNamespace(known=known))
     await put(DATA)
     await backup_blobs.remove_unused_blobs(root / "metadata.db", root)
-    assert (steps.sizes, files(), unlinked(root)) == (ALL_STEPS, [], [])
+    assert steps.sizes == ALL_STEPS
+    assert files() == []
+    assert unlinked(root) == []
 
 
 @pytest.mark.parametrize(
@@ -142,7 +149,9 @@ def test_small_file_other_file_system_or_full_disk_gets_a_plain_unlink(
     monkeypatch.setattr(file_removal, name, value)
     monkeypatch.setattr(file_removal, "DELAY", PATIENCE)
     remover.remove(path := large())
-    assert (path.exists(), unlinked(tmp_path), steps.sizes) == (False, [], [])
+    assert not path.exists()
+    assert unlinked(tmp_path) == []
+    assert steps.sizes == []
 
 
 def test_file_system_is_found_by_its_device():
@@ -199,14 +208,16 @@ async def test_hard_link_keeps_its_content(remover, large, tmp_path, monkeypatch
         link.hardlink_to(path)
     remover.remove(path)
     await remover.wait_until_freed()
-    assert (path.exists(), link.read_bytes() == DATA) == (False, True)
+    assert not path.exists()
+    assert link.read_bytes() == DATA
 
 
 async def test_target_of_a_symbolic_link_keeps_its_content(remover, large, tmp_path):
     (link := tmp_path / "link").symlink_to(path := large())
     remover.remove(link)
     await remover.wait_until_freed()
-    assert (link.is_symlink(), path.read_bytes() == DATA) == (False, True)
+    assert not link.is_symlink()
+    assert path.read_bytes() == DATA
 
 
 async def test_failed_unlink_keeps_the_content(remover, large, tmp_path, monkeypatch):
@@ -252,7 +263,8 @@ for size in (2, 1):
 def test_open_during_a_step_does_not_end_the_process(large):
     command = [sys.executable, "-c", OPEN_DURING_STEP, large()]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
-    assert (done.returncode, done.stdout) == (0, 2 * "leased\n"), done.stderr
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == 2 * "leased\n", done.stderr
 
 
 # --- space and time ---------------------------------------------------------------------------------------
@@ -266,7 +278,8 @@ async def test_disk_that_becomes_full_ends_the_steps(remover, steps, large, tmp_
     monkeypatch.setattr(file_removal, "MIN_FREE", 2**70)
     steps.allowed.set()
     await remover.wait_until_freed()
-    assert (steps.sizes, unlinked(tmp_path)) == (ALL_STEPS[:1], [])
+    assert steps.sizes == ALL_STEPS[:1]
+    assert unlinked(tmp_path) == []
 
 
 async def test_failed_step_frees_the_file_and_the_next_one(remover, large, tmp_path, monkeypatch):
@@ -286,7 +299,8 @@ async def test_stop_frees_waiting_files_without_steps(storage, put, steps, root,
         await storage.delete((await put(DATA)).name)
     assert len(unlinked(root)) == 3
     await asyncio.wait_for(storage.stop(), PATIENCE)
-    assert (steps.sizes, unlinked(root)) == ([], [])
+    assert unlinked(root) == []
+    assert steps.sizes == []
 
 
 async def test_waiting_files_have_no_name_that_a_crash_could_leave(storage, put, steps, root):
@@ -295,7 +309,8 @@ async def test_waiting_files_have_no_name_that_a_crash_could_leave(storage, put,
     await storage.delete((await put(DATA)).name)
     assert steps.begun.wait(PATIENCE)
     (descriptor,) = unlinked(root)
-    assert (descriptor.stat().st_nlink, set(root.rglob("*"))) == (0, before)
+    assert descriptor.stat().st_nlink == 0
+    assert set(root.rglob("*")) == before
     assert not os.get_inheritable(int(descriptor.name))
     steps.allowed.set()
 
@@ -340,4 +355,5 @@ def test_number_of_waiting_files_has_a_maximum(remover, large, tmp_path, monkeyp
     monkeypatch.setattr(file_removal, "DELAY", PATIENCE)
     for _ in range(4):
         remover.remove(large())
-    assert (len(unlinked(tmp_path)), list(tmp_path.iterdir())) == (2, [])
+    assert len(unlinked(tmp_path)) == 2
+    assert list(tmp_path.iterdir()) == []

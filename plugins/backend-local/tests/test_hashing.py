@@ -72,7 +72,9 @@ async def test_last_piece_with_wrong_digest_is_not_published(storage, load, file
         await staged.publish()
     assert not storage.path(NAME).exists()
     await staged.discard()
-    assert (files(), in_flight(), storage.unwritten) == ([], [], 0)
+    assert files() == []
+    assert in_flight() == []
+    assert storage.unwritten == 0
 
 
 async def test_failed_write_of_a_hashed_piece_is_raised_by_the_next_call(storage, load, files, monkeypatch):
@@ -104,7 +106,8 @@ async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, ga
     discarding = asyncio.create_task(staged.discard())
     for _ in range(20):
         await storage.in_thread(int)
-    assert (discarding.done(), files()) == (False, [NAME])
+    assert not discarding.done()
+    assert files() == [NAME]
     writing.opened.set()
     await discarding
     assert files() == []

@@ -219,7 +219,8 @@ async def test_write_that_hangs_fails_and_is_removed_when_it_ends(storage, secon
     assert await read(blob) == DATA
     await storage.delete(secrets.token_hex(16))
     status = (await storage.disks())[1]
-    assert (status.fault, status.write_fault) == ("", "does not respond to writes")
+    assert status.fault == ""
+    assert status.write_fault == "does not respond to writes"
     writing.opened.set()
     await async_wait_for(lambda: not second.write_fault)
     assert in_flight() == []
@@ -318,7 +319,8 @@ async def test_second_read_of_small_file_is_one_call_of_one_disk(storage, second
         monkeypatch.setattr(disk, "check_mark", None)
     monkeypatch.setattr(second, "begin_quick_open", None)
     reader = await storage.open(blob)
-    assert (asked.count(third), open_files(third.root)) == (2, [])
+    assert asked.count(third) == 2
+    assert open_files(third.root) == []
     assert [piece async for piece in reader] == [b"data"]
 
 

@@ -57,7 +57,8 @@ async def test_slow_batch_leaves_its_other_reads_to_separate_calls(blobs, read, 
 async def test_damaged_file_fails_only_its_read(second, blobs, read):
     damage(second.path(blobs[0].name), 0)
     error, *contents = await asyncio.gather(*map(read, blobs), return_exceptions=True)
-    assert (type(error), contents) == (Damaged, CONTENTS[1:])
+    assert type(error) is Damaged
+    assert contents == CONTENTS[1:]
 
 
 async def test_cancelled_read_does_not_affect_its_batch(second, blobs, read, gate):

@@ -134,7 +134,8 @@ async def test_full_disk_is_out_of_space_and_leaves_nothing(
     with pytest.raises(OutOfSpace):
         await body()
     await staged.discard()
-    assert (files(), in_flight()) == ([], [])
+    assert files() == []
+    assert in_flight() == []
     assert open_files() <= before
     monkeypatch.undo()
     staged = await storage.stage(NAME)
@@ -189,7 +190,8 @@ asyncio.run(main())
 @pytest.mark.ci
 async def test_file_that_the_system_refuses_to_extend_is_out_of_space(root, files):
     run = subprocess.run([sys.executable, "-c", _LIMITED, root, STORE], capture_output=True, text=True)
-    assert (run.stdout, run.stderr) == (f"{'0' * 32}: File too large\n", "")
+    assert run.stdout == f"{'0' * 32}: File too large\n"
+    assert run.stderr == ""
     assert files() == ["1" * 32]
 
 
@@ -207,7 +209,8 @@ async def test_failed_sync_is_a_failure_and_not_tried_again(
     await staged.discard()
     with pytest.raises(BlobMissing):
         await storage.open(Blob(name=NAME, size=7))
-    assert (files(), in_flight()) == ([], [])
+    assert files() == []
+    assert in_flight() == []
 
 
 async def test_file_that_cannot_be_closed_is_closed_once(storage, files, monkeypatch):
@@ -305,7 +308,8 @@ async def test_discard_waits_for_what_a_cancelled_body_left_in_a_thread(
     assert files() == [NAME]
     held.opened.set()
     await discarding
-    assert (files(), in_flight()) == ([], [])
+    assert files() == []
+    assert in_flight() == []
     assert open_files() <= before
 
 
@@ -374,7 +378,8 @@ async def test_writes_that_are_cut_off_hold_nothing(storage, files, in_flight):
         writing.cancel()
         await asyncio.wait((writing,))
     await storage.stop()
-    assert (files(), in_flight()) == ([], [])
+    assert files() == []
+    assert in_flight() == []
     assert open_files() <= before
 
 

@@ -161,7 +161,8 @@ async def test_quotas_and_users_come_back_and_only_the_owner_can_read(store, bac
     document = PutIamDocuments(**stamp, documents={"note/alice": b"{}"}, unchanged={})
     await store.services.metadata.apply(document)
     await store.put("one")
-    assert (await backup(), await restore()) == (0, 0)
+    assert await backup() == 0
+    assert await restore() == 0
     for folder in (tmp_path / "backup", tmp_path / "restored"):
         modes = {(path.is_dir(), path.stat().st_mode & 0o777) for path in (folder, *folder.rglob("*"))}
         assert modes == {(True, 0o700), (False, 0o600)}
@@ -364,7 +365,8 @@ async def test_store_that_has_lost_its_database_gets_it_back(store, backup, tmp_
 async def test_folders_with_other_things_are_refused(store, backup, restore, tmp_path, capsys):
     (tmp_path / "backup").mkdir()
     (tmp_path / "backup" / "notes").touch()
-    assert (await backup(), await restore()) == (2, 2)
+    assert await backup() == 2
+    assert await restore() == 2
     error = capsys.readouterr().err
     assert "holds other files and is not a backup" in error
     assert "holds no finished backup" in error

@@ -134,7 +134,8 @@ def test_odd_file_is_refused_with_its_path(blob, run, name, kind):
     is_main_case = name in ("objects/blobs", "bleepstore-backup")
     for command in COMMANDS if is_main_case else ("backup", "restore"):
         code, output = run(command)
-        assert (code, f"saved/{name}: " in output) == (2, True), (command, output)
+        assert code == 2, (command, output)
+        assert f"saved/{name}: " in output, (command, output)
     assert not Path("new").exists()
 
 
@@ -154,7 +155,8 @@ def test_restore_follows_own_link_at_objects(linked_blob, run, command, store):
     content = ("data" / linked_blob).read_bytes()
     ("data" / linked_blob).unlink()
     code, output = run(command)
-    assert (code, "symbolic link" in output) == (0, False), output
+    assert code == 0, output
+    assert "symbolic link" not in output, output
     assert (store / linked_blob).read_bytes() == content
     assert run("scrub")[0] == 0
 
@@ -162,22 +164,26 @@ def test_restore_follows_own_link_at_objects(linked_blob, run, command, store):
 @pytest.mark.ci
 def test_link_at_objects_is_refused_by_backup_and_for_other_owners(linked_blob, run, monkeypatch):
     code, output = run("backup")
-    assert (code, "saved/objects: is a symbolic link" in output) == (2, True), output
+    assert code == 2, output
+    assert "saved/objects: is a symbolic link" in output, output
     if os.geteuid() == 0:
         os.lchown("saved/objects", 4711, 4711)
     else:
         monkeypatch.setattr(os, "geteuid", lambda: 4711)
     code, output = run("restore")
-    assert (code, "not by root or you" in output) == (2, True), output
+    assert code == 2, output
+    assert "not by root or you" in output, output
 
 
 def test_restore_refuses_links_below_a_linked_objects_and_names_a_missing_disk(linked_blob, run):
     plant(Path("disk/blobs"), "link to a folder")
     code, output = run("restore")
-    assert (code, "saved/objects/blobs: is a symbolic link" in output) == (2, True), output
+    assert code == 2, output
+    assert "saved/objects/blobs: is a symbolic link" in output, output
     shutil.rmtree("disk")
     code, output = run("restore")
-    assert (code, "is a link to ../disk, which is not a folder" in output) == (2, True), output
+    assert code == 2, output
+    assert "is a link to ../disk, which is not a folder" in output, output
 
 
 @pytest.mark.parametrize("kind", ["link to a file", "FIFO", "folder"])
@@ -185,7 +191,8 @@ def test_odd_blob_is_refused_by_backup_and_scrub(blob, run, kind):
     plant("saved" / blob, kind)
     for command in ("backup", "scrub"):
         code, output = run(command)
-        assert (code, f"saved/{blob}: is a" in output) == (2, True), output
+        assert code == 2, output
+        assert f"saved/{blob}: is a" in output, output
 
 
 @pytest.mark.parametrize("command", ["restore", "missing"])
@@ -198,7 +205,8 @@ def test_restore_leaves_out_an_odd_blob(blob, run, command, kind):
     else:
         plant("saved" / blob, kind)
     code, output = run(command)
-    assert (code, f"kept/one: saved/{blob} " in output) == (1, True), output
+    assert code == 1, output
+    assert f"kept/one: saved/{blob} " in output, output
     assert not any(os.path.lexists(store / blob) for store in ("data", "new"))
 
 
@@ -233,7 +241,8 @@ def test_backup_with_a_trigger_is_refused_and_can_be_salvaged(blob, run):
     change("saved/metadata.db", TRIGGER)
     for command in ("restore", "backup", "scrub"):
         code, output = run(command)
-        assert (code, "saved/metadata.db: has the trigger planted" in output) == (2, True), output
+        assert code == 2, output
+        assert "saved/metadata.db: has the trigger planted" in output, output
     assert run("salvage of it")[0] == 0
     assert b"planted" not in Path("new/metadata.db").read_bytes()
 
@@ -241,16 +250,19 @@ def test_backup_with_a_trigger_is_refused_and_can_be_salvaged(blob, run):
 def test_schema_objects_of_an_operator_are_left_out_with_a_message(blob, run):
     change("data/metadata.db", "CREATE VIEW sizes AS SELECT 1; CREATE INDEX by_size ON current (size)")
     code, output = run("backup")
-    assert (code, "The backup omits the view sizes" in output) == (0, True), output
+    assert code == 0, output
+    assert "The backup omits the view sizes" in output, output
     code, output = run("restore")
-    assert (code, "The new store omits the index by_size" in output) == (0, True), output
+    assert code == 0, output
+    assert "The new store omits the index by_size" in output, output
 
 
 def test_backup_of_a_changed_table_is_refused(blob, run):
     change("data/metadata.db", "ALTER TABLE garbage ADD COLUMN more AS (seq + 1)")
     before = Path("saved/metadata.db").read_bytes()
     (code, output) = run("backup")
-    assert (code, "has a changed table garbage" in output) == (2, True), output
+    assert code == 2, output
+    assert "has a changed table garbage" in output, output
     assert Path("saved/metadata.db").read_bytes() == before
 
 
@@ -258,7 +270,8 @@ def test_backup_of_a_changed_table_is_refused(blob, run):
 def test_restore_reports_a_row_that_no_file_can_have(blob, run, value):
     change("saved/metadata.db", f"UPDATE current SET {value}")
     code, output = run("restore new saved --verify")
-    assert (code, "is not a valid blob name" in output or "invalid size" in output) == (1, True), output
+    assert code == 1, output
+    assert ("is not a valid blob name" in output or "invalid size" in output) is True, output
 
 
 def test_deeply_nested_notes_count_as_empty(tmp_path):

@@ -102,4 +102,5 @@ def test_copy_is_freed_in_steps(tmp_path, monkeypatch):
     monkeypatch.setattr(work_files, "FREED_AT_ONCE", 10)
     monkeypatch.setattr("os.truncate", lambda path, size: sizes.append(size))
     work_files.remove_work_files(tmp_path)
-    assert (sizes, [*tmp_path.iterdir()]) == ([20, 10, 0], [])
+    assert [*tmp_path.iterdir()] == []
+    assert sizes == [20, 10, 0]

@@ -56,7 +56,8 @@ async def saved(files, folder, base, state):
 async def test_point_has_only_the_changed_pages(files, tmp_path, state, pages):
     point = await saved(files, tmp_path, BASE, state)
     await rebuild(files, point, tmp_path / "rebuilt")
-    assert (point.pages, (tmp_path / "rebuilt").read_bytes()) == (pages, state)
+    assert point.pages == pages
+    assert (tmp_path / "rebuilt").read_bytes() == state
 
 
 async def test_compressible_database_is_unpacked_in_bounded_pieces(files, tmp_path):
@@ -65,7 +66,8 @@ async def test_compressible_database_is_unpacked_in_bounded_pieces(files, tmp_pa
     async with database_files.opened_base(files, point.base_file) as (count, base):
         assert [names async for names in database_files.names_in(base, count)] == [NAMES]
         sizes = [len(piece) async for piece in base.rest()]
-    assert (max(sizes), sum(sizes)) == (PIECE, 2 * PIECE + PAGE)
+    assert max(sizes) == PIECE
+    assert sum(sizes) == 2 * PIECE + PAGE
 
 
 async def test_other_base_gives_no_database(files, tmp_path):

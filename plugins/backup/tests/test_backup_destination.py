@@ -75,7 +75,8 @@ def test_empty_volume_of_a_container_is_refused_if_it_is_now_on_the_disk_of_the_
 
 def test_folder_next_to_the_store_is_on_the_same_disk(tmp_path):
     destination = describe(tmp_path / "new/backup", tmp_path / "metadata.db", tmp_path / "objects")
-    assert (destination.file_system, destination.same_disk) == ("store", True)
+    assert destination.file_system == "store"
+    assert destination.same_disk is True
 
 
 def test_partitions_and_logical_volumes_belong_to_their_disks(tmp_path):

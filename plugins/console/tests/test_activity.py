@@ -93,7 +93,8 @@ def test_user_without_the_right_gets_an_explanation(server, sign_in):
     key = iam.create_access_key(UserName="without-rights")["AccessKey"]
     pair = SimpleNamespace(access_key=key["AccessKeyId"], secret_key=key["SecretAccessKey"])
     reply = sign_in(pair).get("/activity")
-    assert (reply.status_code, "You may not do this" in reply.text) == (403, True)
+    assert reply.status_code == 403
+    assert "You may not do this" in reply.text
 
 
 def test_absent_settings_that_the_console_reads_are_not_errors(console, bucket, page_with):
@@ -130,7 +131,8 @@ def test_user_without_the_action_for_details_gets_the_rest(sign_in, server, page
     (refusal,) = re.findall(r'data-refusal="(\w+)"', page)
     rows = reader.get("/activity/new", params={"in": bucket, "refusal": refusal}).json()["rows"]
     for text in (page, rows):
-        assert (f"{bucket}/k" in text, "private" in text) == (True, False)
+        assert f"{bucket}/k" in text
+        assert "private" not in text
         assert "Query and headers need the action bleepstore:TraceRequests." in text
 
 

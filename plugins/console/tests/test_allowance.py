@@ -145,7 +145,8 @@ async def test_archive_with_large_offsets_has_a_directory_of_zip64(scene, monkey
         await scene.s3.put_object("bucket", key, content)
     sent = (await scene.ada.get("/buckets/bucket/archive")).content
     archive = zipfile.ZipFile(io.BytesIO(sent))
-    assert (b"PK\6\6" in sent, {name: archive.read(name) for name in archive.namelist()}) == (True, contents)
+    assert b"PK\6\6" in sent
+    assert {name: archive.read(name) for name in archive.namelist()} == contents
 
 
 @pytest.mark.full
@@ -236,4 +237,5 @@ async def test_page_ends_when_the_browser_leaves_and_counts_until_its_call_has_e
     during = await scene.ada.get("/")
     call_may_end.set()
     await request
-    assert (during.status_code, (await scene.ada.get("/")).status_code) == (429, 200)
+    assert during.status_code == 429
+    assert (await scene.ada.get("/")).status_code == 200

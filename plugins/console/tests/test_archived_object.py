@@ -22,5 +22,7 @@ def test_panel_and_download_say_that_the_storage_class_is_the_reason(sign_in, tm
         download = console.get("/buckets/cold/file", params={"key": "a.csv"})
     finally:
         server.kill()
-    assert (panel.status_code, REASON in panel.text) == (200, True)
-    assert (download.status_code, REASON in download.text) == (403, True)
+    assert panel.status_code == 200
+    assert REASON in panel.text
+    assert download.status_code == 403
+    assert REASON in download.text

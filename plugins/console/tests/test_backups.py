@@ -43,7 +43,8 @@ def test_page_without_a_target_says_how_to_set_backups_up(console, sign_in):
     assert "No destination is set" in text_of(page)
     assert "Back up now" not in page.text
     refused = sign_in(SECOND).get("/backups")
-    assert (refused.status_code, 'href="/backups"' in refused.text) == (403, False)
+    assert refused.status_code == 403
+    assert 'href="/backups"' not in refused.text
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +84,8 @@ def test_existing_file_is_replaced_only_after_a_question(saving, sign_in):
     saving.s3.delete_object(Bucket="papers", Key="2026/rent.pdf")
     assert "missing files of papers/2026/" in submit(console, "search", path="s3://papers/2026/r")
     page = submit(console, "copy", bucket="papers", key="2026/")
-    assert ("Open the folder" in page, "Replace…" in page) == (True, True)
+    assert "Open the folder" in page
+    assert "Replace…" in page
     assert [saving.read("papers", f"2026/{name}.pdf") for name in ("tax", "rent")] == [b"newer", b"rent"]
     submit(console, "copy", **tax, existing="replace")
     assert saving.read("papers", "2026/tax.pdf") == b"tax"
@@ -115,13 +117,17 @@ def test_other_administrator_sees_no_search_and_no_result(saving, sign_in):
     assert "2026/tax.pdf" in submit(sign_in(of=saving), "search", path="papers")
     user = sign_in(add_user(saving, allow("*"))[1], of=saving)
     page = text_of(user.get("/backups"))
-    assert ("Back up now" in page, "root credentials" in page, "tax" in page) == (True, True, False)
+    assert "Back up now" in page
+    assert "root credentials" in page
+    assert "tax" not in page
     forms = {"search": {"path": "papers"}, "copy": {"bucket": "papers", "key": "2026/tax.pdf"}, "cancel": {}}
     for action, fields in forms.items():
         assert user.post(f"/backups/{action}", data=fields).status_code == 403
     reader = sign_in(add_user(saving, allow("bleepstore:Get*"))[1], of=saving)
     page = text_of(reader.get("/backups"))
-    assert ("Next run" in page, "Back up now" in page, "All backups" in page) == (True, False, False)
+    assert "Next run" in page
+    assert "Back up now" not in page
+    assert "All backups" not in page
 
 
 @pytest.mark.full
@@ -150,7 +156,9 @@ def test_served_folder_offers_only_the_search(sign_in, tmp_path):
         wait_for(lambda: server.s3.list_buckets()["Buckets"] and server.keys("papers"))
         wait_for_backup(server)
         page = submit(sign_in(of=server), "search", path="papers")
-    assert ("serves a folder" in page, "tax.pdf" in page, "Get back" in page) == (True, True, False)
+    assert "serves a folder" in page
+    assert "tax.pdf" in page
+    assert "Get back" not in page
 
 
 @pytest.mark.full
@@ -167,11 +175,9 @@ def test_trial_says_so_and_makes_no_backup(sign_in, tmp_path):
         refusal = text_of(console.post("/backups/run"))
     finally:
         server.kill()
-    assert ("is a test restore" in page, "neither makes" in refusal, "Back up now" in page) == (
-        True,
-        True,
-        False,
-    )
+    assert "is a test restore" in page
+    assert "neither makes" in refusal
+    assert "Back up now" not in page
 
 
 def test_store_on_opaque_backend_is_not_offered_its_files(tmp_path, sign_in):

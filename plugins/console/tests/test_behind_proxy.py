@@ -49,7 +49,8 @@ def test_wrong_sign_ins_delay_only_the_visitor_who_sent_them(proxied):
 def test_wrong_sign_ins_do_not_delay_another_key_of_the_same_address(proxied):
     wrong = {"access_key": SECOND.access_key, "secret_key": "wrong"}
     replies = [post(proxied, wrong, "192.0.2.4", "127.0.0.1") for _ in range(MAX_FAILURES + 1)]
-    assert (replies[-1].status_code, post(proxied, KEYS, "192.0.2.4", "127.0.0.1").status_code) == (429, 303)
+    assert replies[-1].status_code == 429
+    assert post(proxied, KEYS, "192.0.2.4", "127.0.0.1").status_code == 303
 
 
 def test_forged_addresses_do_not_help_against_the_delay(proxied):

@@ -14,7 +14,8 @@ def test_bucket_has_its_size_against_the_quota_and_a_mark_if_public(console, s3,
     s3.put_object(Bucket=bucket, Key="k", Body=bytes(2048))
     console.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 MiB", "objects": ""})
     private = console.get("/", params={"bucket": bucket}).text
-    assert ("2.0 KiB of 1.0 MiB" in private, 'class="badge public"' in private) == (True, False)
+    assert "2.0 KiB of 1.0 MiB" in private
+    assert 'class="badge public"' not in private
     s3.put_bucket_policy(
         Bucket=bucket,
         Policy=f"""{{"Statement": [{{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
@@ -40,5 +41,7 @@ def test_last_of_more_than_a_thousand_buckets_is_found_with_its_size(tmp_path):
                 return [(await person.get(path)).text for path in ("/", "/?bucket=1009")]
 
     first, found = asyncio.run(pages())
-    assert ("and 810 more" in first, "bucket-1009" in first) == (True, False)
-    assert ("bucket-1009" in found, "2.0 KiB" in found) == (True, True)
+    assert "and 810 more" in first
+    assert "bucket-1009" not in first
+    assert "bucket-1009" in found
+    assert "2.0 KiB" in found

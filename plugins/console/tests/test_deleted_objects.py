@@ -184,7 +184,8 @@ def test_deletion_for_good_removes_only_what_the_question_counted(console, s3, b
     write(s3, bucket, "a/gone", "a/kept", "a/kept", "a/later")
     write(s3, bucket, "a/gone", "a/back", "b", deleted=True)
     text, form = question(console, bucket, folder="a/")
-    assert ("Delete 2 objects permanently?" in text, "3 versions" in text) == (True, True)
+    assert "Delete 2 objects permanently?" in text
+    assert "3 versions" in text
     assert len(history(s3, bucket)) == 10
     # listings have whole seconds
     wait_for(lambda: datetime.now(UTC) >= datetime.fromisoformat(form["until"][0]) + timedelta(seconds=1))
@@ -207,13 +208,17 @@ def test_locked_object_is_named_and_stays_deleted(console, s3, bucket):
     write(s3, bucket, "locked", "free", deleted=True)
     reply = console.post(f"/buckets/{bucket}/deleted/purge", data=question(console, bucket, all="1")[1])
     assert "1 object was deleted permanently. 1 object was not. locked: " in reply.text
-    assert (current(s3, bucket), rows(console, bucket)) == ([], ["locked"])
+    assert current(s3, bucket) == []
+    assert rows(console, bucket) == ["locked"]
 
 
 def test_visitor_who_may_not_delete_versions_gets_no_buttons_and_changes_nothing(sign_in_with, s3, bucket):
     write(s3, bucket, "a", deleted=True)
     console = sign_in_with({"List*": bucket, "DeleteObject": f"{bucket}/*"})
     text = console.get(f"/buckets/{bucket}/deleted").text
-    assert ('value="a"' in text, "Restore" in text, "permanently" in text) == (True, False, False)
+    assert 'value="a"' in text
+    assert "Restore" not in text
+    assert "permanently" not in text
     reply = console.post(f"/buckets/{bucket}/deleted", data={"key": "a"})
-    assert (reply.status_code, current(s3, bucket)) == (403, [])
+    assert reply.status_code == 403
+    assert current(s3, bucket) == []

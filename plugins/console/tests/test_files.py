@@ -20,7 +20,8 @@ def test_download_has_content_and_name(get_file, s3, bucket, strange_key):
     key = strange_key
     s3.put_object(Bucket=bucket, Key=key, Body=b"content")
     answer = get_file(key=key, download="1")
-    assert (answer.status_code, answer.content) == (200, b"content")
+    assert answer.status_code == 200
+    assert answer.content == b"content"
     name = quote(key.rstrip("/").rpartition("/")[2], safe="")
     assert answer.headers["content-disposition"] == f"attachment; filename*=UTF-8''{name}"
 
@@ -47,7 +48,8 @@ def test_text_is_sent_as_plain_text_in_a_sandbox(get_file, s3, bucket):
 def test_range_is_sent_as_range(get_file, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"0123456789", ContentType="video/mp4")
     answer = get_file({"range": "bytes=2-4"}, key="k")
-    assert (answer.status_code, answer.content) == (206, b"234")
+    assert answer.status_code == 206
+    assert answer.content == b"234"
     assert answer.headers["content-range"] == "bytes 2-4/10"
     assert answer.headers["content-type"] == "video/mp4"
 
@@ -60,19 +62,23 @@ def test_range_behind_the_end_is_refused(get_file, s3, bucket):
 def test_head_request_gets_headers_only(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     answer = console.head(f"/buckets/{bucket}/file", params={"key": "k", "download": "1"})
-    assert (answer.status_code, answer.headers["content-length"], answer.content) == (200, "7", b"")
+    assert answer.status_code == 200
+    assert answer.headers["content-length"] == "7"
+    assert answer.content == b""
 
 
 def test_unchanged_file_is_not_sent_again(get_file, s3, bucket):
     etag = s3.put_object(Bucket=bucket, Key="k", Body=b"content")["ETag"]
     answer = get_file({"if-none-match": etag}, key="k")
-    assert (answer.status_code, answer.content) == (304, b"")
+    assert answer.status_code == 304
+    assert answer.content == b""
 
 
 def test_packed_file_is_unpacked_by_the_browser(get_file, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=gzip.compress(b"words"), ContentEncoding="gzip")
     answer = get_file(key="k", download="1")
-    assert (answer.headers["content-encoding"], answer.content) == ("gzip", b"words")
+    assert answer.headers["content-encoding"] == "gzip"
+    assert answer.content == b"words"
 
 
 def test_file_with_wrong_encoding_can_be_downloaded(get_file, s3, bucket):

@@ -79,7 +79,8 @@ def test_objects_that_were_not_deleted_are_named(sign_in_with, s3, bucket):
         s3.put_object(Bucket=bucket, Key=key, Body=b"x")
     visitor = sign_in_with({"ListBucket": bucket, "DeleteObject": f"{bucket}/mine"})
     reply = visitor.post(f"/buckets/{bucket}/delete", data={"key": ["kept", "mine"], "prefix": ""})
-    assert (reply.status_code, "1 of 2 objects were not deleted. kept: " in reply.text) == (403, True)
+    assert reply.status_code == 403
+    assert "1 of 2 objects were not deleted. kept: " in reply.text
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["kept"]
 
 
@@ -117,7 +118,8 @@ def test_thousands_of_chosen_objects_are_deleted_and_too_many_refused(console, s
         assert "Contents" in s3.list_objects_v2(Bucket=bucket)
         keys = [*range(count), "last"]
         reply = console.post(f"/buckets/{bucket}/delete", data={"key": keys})
-        assert (reply.status_code, "Nothing was changed" in reply.text) == (status, status == 400)
+        assert reply.status_code == status
+        assert ("Nothing was changed" in reply.text) == (status == 400)
     assert "Contents" not in s3.list_objects_v2(Bucket=bucket)
 
 
@@ -128,7 +130,8 @@ def test_address_of_a_form_leads_to_the_page_above(console, bucket):
 
 def test_unknown_address_leads_to_the_buckets(console):
     reply = console.get("/nothing")
-    assert (reply.status_code, 'href="/"' in reply.text) == (404, True)
+    assert reply.status_code == 404
+    assert 'href="/"' in reply.text
 
 
 @pytest.mark.parametrize("action", ["delete", "ask-before-deletion", "archive", "deleted"])
@@ -142,7 +145,8 @@ def test_form_that_needs_too_much_memory_is_refused_unread(console, bucket, acti
     with closing(HTTPConnection(console.base_url.netloc.decode(), timeout=PATIENCE)) as connection:
         connection.request("POST", f"/buckets/{bucket}/{action}", headers=headers)
         reply = connection.getresponse()
-        assert (reply.status, b"Select fewer objects" in reply.read()) == (413, True)
+        assert reply.status == 413
+        assert b"Select fewer objects" in reply.read()
 
 
 def test_missing_bucket_is_explained(console):

@@ -141,7 +141,8 @@ def test_draft_of_bucket_policy_is_explained_then_saved_and_deleted(console, s3,
 def test_mistake_is_located_and_text_is_kept(console, name, bucket, do, draft, cause):
     question = {"who": name, "action": "s3:ListBucket", "resource": bucket}
     reply = send(console, f"{EDIT}?user={name}", do, draft, name="new", **question)
-    assert (reply.status_code, document_in(reply)) == (400, draft)
+    assert reply.status_code == 400
+    assert document_in(reply) == draft
     assert cause in reply.text
 
 
@@ -217,7 +218,8 @@ def test_delegate_creates_users_with_boundary_and_keeps_refused_text(iam, sign_i
     assert delegate.post("/users", data={"name": f"a{name}", "boundary": arn}).status_code == 303
     assert send(delegate, f"{EDIT}?user=a{name}", "save", draft, name="new").status_code == 303
     reply = send(delegate, f"{EDIT}?user={name}", "save", draft, name="new")
-    assert (reply.status_code, document_in(reply)) == (403, draft)
+    assert reply.status_code == 403
+    assert document_in(reply) == draft
     iam.create_group(GroupName=name)
     iam.add_user_to_group(GroupName=name, UserName=name)
     assert delegate.post("/users/groups/delete", data={"group": name, "typed": name}).status_code == 403

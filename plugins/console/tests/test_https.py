@@ -38,7 +38,8 @@ def test_plain_http_is_redirected_to_https_on_the_same_port(tmp_path):
                 browser.get(plain, headers={"x-forwarded-proto": "https"}),
                 browser.get(plain, headers={"host": "a@b"}),
             ):
-                assert (refusal.status_code, "https://" in refusal.text) == (400, True)
+                assert refusal.status_code == 400
+                assert "https://" in refusal.text
             assert server.stop() == 0
     finally:
         server.kill()

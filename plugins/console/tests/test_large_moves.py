@@ -58,7 +58,8 @@ def test_undo_after_cancel_takes_back_the_moved_part(run, monkeypatch):
     async def steps(client, move):
         client.before = lambda *_: move.done and move.cancel()
         await move.run(client, is_bleepstore=True)
-        assert (0 < move.done < move.total == len(KEYS), move.state) == (True, "ended")
+        assert 0 < move.done < move.total == len(KEYS)
+        assert move.state == "ended"
         assert len((await client.list_objects(move.bucket, "to/")).objects) == move.done
         await Reversal(move).run(client, is_bleepstore=True)
 
@@ -73,7 +74,9 @@ def test_many_taken_names_are_asked_about_early_and_once(run, monkeypatch):
         for name in "xyz":
             move.plan.add(name, f"to/{name}", is_folder=False)
         await move.run(client, is_bleepstore=True)
-        assert (move.state, move.is_listed, len(move.waiting)) == ("asking", False, 2)
+        assert move.state == "asking"
+        assert move.is_listed is False
+        assert len(move.waiting) == 2
         move.answer = "skip"
         await move.run(client, is_bleepstore=True)
         assert move.summary == "Moved 1 object to to/. Skipped 3 objects."
@@ -89,7 +92,8 @@ def test_move_beyond_the_journal_finishes_without_undo(run, monkeypatch):
 
     async def steps(client, move):
         await move.run(client, is_bleepstore=True)
-        assert (move.summary, move.memory) == ("Moved a/ to to/. These are too many for Undo.", 0)
+        assert move.summary == "Moved a/ to to/. These are too many for Undo."
+        assert move.memory == 0
 
     assert run(steps) == [f"to/{key}" for key in KEYS]
 
@@ -110,7 +114,8 @@ def test_other_server_loses_nothing(run, s3, bucket, conditions):
     async def steps(client, move):
         client.before = before
         await move.run(client, is_bleepstore=False)
-        assert (move.done, move.waiting) == (1, [("a/taken", "to/a/taken")])
+        assert move.done == 1
+        assert move.waiting == [("a/taken", "to/a/taken")]
         assert [failure.key for failure in move.failures] == ["a/written"]
 
     copied = []
@@ -166,7 +171,8 @@ def test_failing_server_stops_the_move(run):
     async def steps(client, move):
         client.before = before
         await move.run(client, is_bleepstore=True)
-        assert (move.stopped, move.failed < len(KEYS)) == ("Stopped: The disk is full.", True)
+        assert move.stopped == "Stopped: The disk is full."
+        assert move.failed < len(KEYS)
 
     assert run(steps) == KEYS
 

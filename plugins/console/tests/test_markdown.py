@@ -111,10 +111,12 @@ def test_source_is_one_link_away(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="notes", Body=TEXT.encode(), ContentType="text/markdown")
     assert f'href="/buckets/{bucket}?object=notes&amp;source=1">Source' in preview(console, bucket, "notes")
     page = preview(console, bucket, "notes", source="1")
-    assert (f"{TEXT}</pre>" in page, "<h1" in page) == (True, False)
+    assert f"{TEXT}</pre>" in page
+    assert "<h1" not in page
 
 
 def test_document_that_expands_to_megabytes_is_shown_as_source(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.md", Body="[a] " * 500 + f'\n\n[a]: b "{"c" * 20_000}"')
     page = preview(console, bucket, "a.md")
-    assert ("too complex" in page, "[a] [a]" in page) == (True, True)
+    assert "too complex" in page
+    assert "[a] [a]" in page

@@ -95,7 +95,8 @@ def test_user_who_may_not_read_the_quota_is_refused_before_the_first_object(
     assert "too small by 1 object: this needs space for 4 objects." in move(
         user, source, f"{target}/in/", action
     )
-    assert (keys(s3, source), keys(s3, target)) == (KEYS, [])
+    assert keys(s3, source) == KEYS
+    assert keys(s3, target) == []
 
 
 @pytest.mark.full
@@ -125,7 +126,8 @@ def test_question_about_taken_names_comes_first_if_it_decides_the_room(console, 
     target = new_bucket(s3, ["a/1"])
     command("admin", "quota", target, "--objects", 4)
     page = move(console, source, target)
-    assert ("already exists" in page, keys(s3, source)) == (True, KEYS)
+    assert "already exists" in page
+    assert keys(s3, source) == KEYS
     assert ("too small" in press(console, page, "run", existing=answer)) == (answer == "keep")
     assert keys(s3, source) == left
 
@@ -135,7 +137,8 @@ def test_undo_of_a_rename_needs_room_for_all_objects(console, s3, command):
     bucket = new_bucket(s3, KEYS, versions=True)
     command("admin", "quota", bucket, "--objects", 10)
     page = press(console, rename(console, bucket), "undo")
-    assert ("Nothing was undone. The quota" in page, len(keys(s3, bucket))) == (True, 4)
+    assert "Nothing was undone. The quota" in page
+    assert len(keys(s3, bucket)) == 4
     command("admin", "quota", bucket, "--objects", 12)
     press(console, page, "undo")
     assert keys(s3, bucket) == KEYS
@@ -147,7 +150,9 @@ def test_mv_without_room_for_all_objects_renames_none(s3, command):
     command("admin", "quota", bucket, "--objects", 7)
     for options, count in (((), 1), (("--dry-run",), 1), (("--json",), 4)):
         code, output = command("mv", f"s3://{bucket}/a/", f"s3://{bucket}/z/", *options)
-        assert (code, output.count("QuotaExceeded"), keys(s3, bucket)) == (1, count, KEYS)
+        assert code == 1
+        assert output.count("QuotaExceeded") == count
+        assert keys(s3, bucket) == KEYS
 
 
 @pytest.mark.full
@@ -232,7 +237,8 @@ def test_rename_names_those_whose_deny_ends(console, s3, iam):
     bucket = new_bucket(s3, KEYS)
     add_user(iam, bucket, allow("s3:*", f"{bucket}/*"), deny("s3:GetObject", f"{bucket}/a/b/*"))
     page = rename(console, bucket)
-    assert (people(page), people(page, "Access is gained by")) == (set(), {bucket})
+    assert people(page) == set()
+    assert people(page, "Access is gained by") == {bucket}
 
 
 def test_person_who_may_not_list_users_is_warned_without_names(sign_in_with, s3, iam):
@@ -240,7 +246,8 @@ def test_person_who_may_not_list_users_is_warned_without_names(sign_in_with, s3,
     name = f"hidden-{uuid.uuid4().hex[:8]}"
     add_user(iam, name, allow("s3:GetObject", f"{bucket}/a/*"))
     page = rename(sign_in_with({"*": f"{bucket}*"}), bucket)
-    assert ("Access is lost for at least one user" in page, name in page) == (True, False)
+    assert "Access is lost for at least one user" in page
+    assert name not in page
     assert QUESTION not in rename(sign_in_with({"List*": bucket, "GetObject": f"{bucket}/*"}), bucket)
 
 
@@ -249,4 +256,5 @@ def test_mv_warns_about_those_who_lose_the_folder(s3, iam, command):
     add_user(iam, bucket, allow("s3:GetObject", f"{bucket}/a/b/*"))
     for options in (("--dry-run",), ()):
         code, output = command("mv", f"s3://{bucket}/a/", f"s3://{bucket}/z/", *options)
-        assert (code, people(output)) == (0, {bucket})
+        assert code == 0
+        assert people(output) == {bucket}

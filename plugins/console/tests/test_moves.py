@@ -105,9 +105,11 @@ def test_strange_key_moves_to_another_bucket_and_back(files, other, strange_key)
     files.put(strange_key)
     assert "Moved " in files.send("move", f"//{other}", key=strange_key)
     assert "<img src=x" not in files.console.get(f"/buckets/{other}").text
-    assert (files.contents(), list(files.contents(other).values())) == ({}, [strange_key])
+    assert files.contents() == {}
+    assert list(files.contents(other).values()) == [strange_key]
     files.undo()
-    assert (files.contents(), files.contents(other)) == ({strange_key: strange_key}, {})
+    assert files.contents() == {strange_key: strange_key}
+    assert files.contents(other) == {}
 
 
 @pytest.mark.parametrize(("action", "grants"), [("move", 2), ("copy", 1)])
@@ -116,7 +118,8 @@ def test_properties_reach_another_bucket(files, s3, other, action, grants):
     files.put("k", Tagging="a=1", ACL="public-read", **properties)
     files.send(action, f"//{other}/in", key="k")
     copy = s3.get_object(Bucket=other, Key="in/k")
-    assert ({name: copy[name] for name in properties}, copy["TagCount"]) == (properties, 1)
+    assert {name: copy[name] for name in properties} == properties
+    assert copy["TagCount"] == 1
     assert len(s3.get_object_acl(Bucket=other, Key="in/k")["Grants"]) == grants
 
 

@@ -54,7 +54,9 @@ def keys(s3, bucket):
 def test_large_object_moves_with_its_properties(run, s3, bucket):
     run(lambda visitor: object_changes.move(visitor, bucket, KEY, FormData({"to": "new"})))
     moved = s3.get_object(Bucket=bucket, Key="new")
-    assert (keys(s3, bucket), moved["Body"].read() == CONTENT, moved["ETag"][-3:]) == (["new"], True, '-3"')
+    assert keys(s3, bucket) == ["new"]
+    assert moved["Body"].read() == CONTENT
+    assert moved["ETag"][-3:] == '-3"'
     properties = [moved[name] for name in ("ContentType", "CacheControl", "Metadata", "StorageClass")]
     assert properties == ["video/mp4", "no-cache", {"old": "1"}, "STANDARD_IA"]
     assert s3.get_object_tagging(Bucket=bucket, Key="new")["TagSet"] == TAGS
@@ -66,11 +68,9 @@ def test_metadata_of_large_object_is_replaced(run, s3, bucket):
     run(lambda visitor: object_changes.change_metadata(visitor, bucket, KEY, form))
     changed = s3.get_object(Bucket=bucket, Key=KEY)
     assert changed["Body"].read() == CONTENT
-    assert (changed["ContentType"], changed["Metadata"], changed["TagCount"]) == (
-        "text/plain",
-        {"new": "2"},
-        1,
-    )
+    assert changed["ContentType"] == "text/plain"
+    assert changed["Metadata"] == {"new": "2"}
+    assert changed["TagCount"] == 1
 
 
 @pytest.mark.parametrize("written", [KEY, "new"])

@@ -162,9 +162,11 @@ def test_metadata_change_keeps_everything_else(change, s3, bucket):
     grants = s3.get_object_acl(Bucket=bucket, Key="k")["Grants"]
     fields = {"content-type": "text/csv", "name": ["Colour", ""], "value": ["grün", ""]}
     status, text = change("metadata", "k", fields)
-    assert (status, "grün" in text) == (200, True)
+    assert status == 200
+    assert "grün" in text
     found = s3.get_object(Bucket=bucket, Key="k")
-    assert (found["Body"].read(), found["ContentType"]) == (b"content", "text/csv")
+    assert found["Body"].read() == b"content"
+    assert found["ContentType"] == "text/csv"
     assert "CacheControl" not in found
     assert list(found["Metadata"]) == ["colour"]
     assert found["StorageClass"] == "STANDARD_IA"
@@ -176,7 +178,8 @@ def test_metadata_change_keeps_everything_else(change, s3, bucket):
 def test_metadata_name_that_no_header_can_have_is_refused(change, s3, bucket, name):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", Metadata={"old": "1"})
     status, text = change("metadata", "k", {"name": name, "value": "one"})
-    assert (status, "can only have letters" in text) == (400, True)
+    assert status == 400
+    assert "can only have letters" in text
     assert 'value="one"' in text  # the form is not lost
     assert s3.head_object(Bucket=bucket, Key="k")["Metadata"] == {"old": "1"}
 
@@ -195,20 +198,23 @@ def test_lock_is_shown_and_kept_by_a_metadata_change(console, s3):
     found = s3.head_object(Bucket=bucket, Key="k")
     assert found["VersionId"] != first["VersionId"]
     assert {name: found[name] for name in lock} == lock
-    assert (found["ObjectLockLegalHoldStatus"], found["Metadata"]) == ("ON", {"a": "1"})
+    assert found["ObjectLockLegalHoldStatus"] == "ON"
+    assert found["Metadata"] == {"a": "1"}
 
 
 def test_tags_are_replaced(change, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", Tagging="old=1")
     status, _ = change("tags", "k", {"name": ["a", " ", "Größe"], "value": ["1", "2", ""]})
     tags = s3.get_object_tagging(Bucket=bucket, Key="k")["TagSet"]
-    assert (status, tags) == (200, [{"Key": "a", "Value": "1"}, {"Key": "Größe", "Value": ""}])
+    assert status == 200
+    assert tags == [{"Key": "a", "Value": "1"}, {"Key": "Größe", "Value": ""}]
 
 
 def test_tags_that_the_server_refuses_change_nothing(change, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", Tagging="old=1")
     status, text = change("tags", "k", {"name": "n" * 129, "value": "1"})
-    assert (status, "The TagKey you have provided is invalid" in text) == (400, True)
+    assert status == 400
+    assert "The TagKey you have provided is invalid" in text
     assert s3.get_object_tagging(Bucket=bucket, Key="k")["TagSet"] == [{"Key": "old", "Value": "1"}]
 
 
@@ -219,10 +225,13 @@ def test_object_moves_with_its_properties(change, s3, bucket, strange_key):
     s3.put_object(Bucket=bucket, Key="a/plain", Body=b"content", Metadata={"a": "1"}, Tagging="b=2")
     for old, to, new in (("a/plain", strange_key, strange_key), (strange_key, "b/plain", "b/plain")):
         status, text = change("move", old, {"to": to})
-        assert (status, f"s3://{bucket}/{new}" in text) == (200, True)
+        assert status == 200
+        assert f"s3://{bucket}/{new}" in text
         assert [found["Key"] for found in s3.list_objects_v2(Bucket=bucket)["Contents"]] == [new]
         found = s3.get_object(Bucket=bucket, Key=new)
-        assert (found["Body"].read(), found["Metadata"], found["TagCount"]) == (b"content", {"a": "1"}, 1)
+        assert found["Body"].read() == b"content"
+        assert found["Metadata"] == {"a": "1"}
+        assert found["TagCount"] == 1
 
 
 def test_moved_multipart_object_keeps_its_etag(change, s3, bucket):
@@ -244,7 +253,8 @@ def test_object_does_not_replace_another_one(change, s3, bucket):
     for key in ("a", "b"):
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode())
     status, text = change("move", "a", {"to": "b"})
-    assert (status, "There already is an object with the name b." in text) == (400, True)
+    assert status == 400
+    assert "There already is an object with the name b." in text
     assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"a"
     assert s3.get_object(Bucket=bucket, Key="b")["Body"].read() == b"b"
 
@@ -253,7 +263,8 @@ def test_object_that_cannot_be_deleted_is_there_twice(change, allow, sign_in, s3
     allow("s3:GetObject*", "s3:PutObject*", "s3:ListBucket", "s3:GetBucket*")
     s3.put_object(Bucket=bucket, Key="a", Body=b"content")
     status, text = change("move", "a", {"to": "b"}, sign_in(SECOND))
-    assert (status, "The object was copied to b, but it could not be deleted here" in text) == (403, True)
+    assert status == 403
+    assert "The object was copied to b, but it could not be deleted here" in text
     for key in ("a", "b"):
         assert s3.get_object(Bucket=bucket, Key=key)["Body"].read() == b"content"
 
@@ -262,14 +273,16 @@ def test_object_that_one_may_not_read_is_a_sentence_in_its_folder(allow, sign_in
     allow("s3:ListBucket")
     s3.put_object(Bucket=bucket, Key="a", Body=b"content")
     answer = sign_in(SECOND).get(f"/buckets/{bucket}", params={"object": "a"})
-    assert (answer.status_code, "You may not read a." in answer.text) == (200, True)
+    assert answer.status_code == 200
+    assert "You may not read a." in answer.text
 
 
 def test_refused_metadata_change_says_why(change, allow, sign_in, s3, bucket):
     allow("s3:GetObject*", "s3:ListBucket", "s3:GetBucket*")
     s3.put_object(Bucket=bucket, Key="a", Body=b"content", Metadata={"old": "1"})
     status, text = change("metadata", "a", {"name": "new", "value": "2"}, sign_in(SECOND))
-    assert (status, "Access Denied" in text) == (403, True)
+    assert status == 403
+    assert "Access Denied" in text
     assert s3.head_object(Bucket=bucket, Key="a")["Metadata"] == {"old": "1"}
 
 
@@ -283,6 +296,7 @@ def test_change_without_object_does_not_reach_the_bucket(change, s3, bucket, act
 
 def test_change_of_an_object_that_is_gone_is_a_sentence(change, s3, bucket):
     status, text = change("move", "missing", {"to": "b"})
-    assert (status, "missing is not there any more." in text) == (404, True)
+    assert status == 404
+    assert "missing is not there any more." in text
     with pytest.raises(ClientError):
         s3.head_object(Bucket=bucket, Key="b")

@@ -47,7 +47,9 @@ def test_result_of_query_is_escaped_and_links_drop_the_query(console, s3, bucket
     query = "SELECT s.city FROM S3Object s WHERE s.people = '230' OR s.city = '</textarea>'"
     page = panel(console, bucket, "a.csv", sql=query)
     assert rows(page) == [["city"], ["<b>Porto</b>"]]
-    assert ("<b>" in page, page.count("</textarea>"), "sql=" in leaving(page)) == (False, 1, False)
+    assert "<b>" not in page
+    assert page.count("</textarea>") == 1
+    assert "sql=" not in leaving(page)
 
 
 @pytest.mark.full
@@ -56,7 +58,9 @@ def test_rows_columns_and_cells_are_bounded(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.jsonl", Body=f"{record}\n" * 150)
     page = panel(console, bucket, "a.jsonl", sql="SELECT * FROM S3Object")
     table = rows(page)
-    assert (len(table), len(table[0]), table[1][0]) == (101, 50, "x" * 200 + "…")
+    assert len(table) == 101
+    assert len(table[0]) == 50
+    assert table[1][0] == "x" * 200 + "…"
     assert "The result has more rows or columns." in page
 
 
@@ -76,13 +80,15 @@ def test_csv_shows_assumptions_and_follows_choices(console, s3, bucket, sql):
     assert re.search("Assumed that the encoding is windows-1250.* the first 2 lines are not", page)
     page = panel(console, bucket, "a.csv", sql=sql, encoding="windows-1252", delimiter=",", skip="3")
     assert rows(page) == [["£ódŸ", " PL;9"], ["P³ock", " PL;100"]]
-    assert ("Assumed" in page, "skip=" in leaving(page)) == (False, False)
+    assert "Assumed" not in page
+    assert "skip=" not in leaving(page)
 
 
 def test_invalid_choices_are_ignored(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
     page = panel(console, bucket, "a.csv", encoding="zlib", delimiter='"', skip="-1")
-    assert (rows(page)[0], "Comma (automatic)" in page) == (["city", "people"], True)
+    assert rows(page)[0] == ["city", "people"]
+    assert "Comma (automatic)" in page
 
 
 @pytest.mark.full
@@ -97,7 +103,8 @@ def test_single_json_record_is_text_and_other_text_has_no_field(console, s3, buc
     for key in ("a.json", "a.txt"):
         s3.put_object(Bucket=bucket, Key=key, Body=b'{"a": 1}')
     page = panel(console, bucket, "a.json")
-    assert ("<pre" in page, 'id="sql"' in page) == (True, True)
+    assert "<pre" in page
+    assert 'id="sql"' in page
     assert 'id="sql"' not in panel(console, bucket, "a.txt")
 
 
@@ -111,5 +118,6 @@ def test_preview_stays_without_select(sign_in, tmp_path):
         page = panel(sign_in(of=server), "lake", "a.csv", sql="SELECT s.city FROM S3Object s")
     finally:
         server.kill()
-    assert (rows(page)[0], 'id="sql"' in page) == (["city", "people"], False)
+    assert rows(page)[0] == ["city", "people"]
+    assert 'id="sql"' not in page
     assert 'name="encoding"' in page

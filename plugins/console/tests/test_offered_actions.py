@@ -28,7 +28,8 @@ def test_reader_of_a_folder_is_offered_no_changes(sign_in_with, console, filled)
     reader = sign_in_with({"ListBucket": filled, "GetObject": f"{filled}/a/*"}, folders="a/*")
     query = {"prefix": "a/", "object": "a/1"}
     page = reader.get(f"/buckets/{filled}", params=query)
-    assert (offered(page), "Download" in page.text) == ([], True)
+    assert offered(page) == []
+    assert "Download" in page.text
     assert offered(console.get(f"/buckets/{filled}", params=query)) == list(CHANGES)
 
 
@@ -49,7 +50,8 @@ def test_new_bucket_is_offered_to_those_who_may_create_one(sign_in_with, console
 def test_reader_of_a_folder_finds_it_and_searches_there(sign_in_with, filled):
     reader = sign_in_with({"ListBucket": filled, "GetObject": f"{filled}/a/*"}, folders="a/*")
     refused = reader.get(f"/buckets/{filled}")
-    assert (refused.status_code, f'value="{filled}/"' in refused.text) == (403, True)
+    assert refused.status_code == 403
+    assert f'value="{filled}/"' in refused.text
     assert (
         reader.get("/open", params={"name": f"{filled}/a/"}).headers["location"]
         == f"/buckets/{filled}?prefix=a/"
@@ -57,7 +59,9 @@ def test_reader_of_a_folder_finds_it_and_searches_there(sign_in_with, filled):
     query = {"text": "1", "folder": "a/"}
     for accepted in ("text/html", "application/json"):
         found = reader.get(f"/buckets/{filled}/search", params=query, headers={"Accept": accepted})
-        assert (found.status_code, "a/1" in found.text, "b/1" in found.text) == (200, True, False)
+        assert found.status_code == 200
+        assert "a/1" in found.text
+        assert "b/1" not in found.text
 
 
 def test_users_are_a_link_for_those_who_may_see_keys(sign_in_with, console):
@@ -78,5 +82,8 @@ def test_reader_is_not_offered_to_restore(sign_in_with, console, s3, filled):
 def test_writer_who_may_not_list_gets_a_page_for_uploads_in_that_folder_alone(sign_in_with, filled):
     writer = sign_in_with({"PutObject": f"{filled}/a/*"})
     own, other = (writer.get(f"/buckets/{filled}", params={"prefix": prefix}) for prefix in ("a/", "b/"))
-    assert (offered(own), "a/1" in own.text, 'id="search"' in own.text) == (['class="upload"'], False, False)
-    assert (other.status_code, 'class="upload"' in other.text) == (403, False)
+    assert offered(own) == ['class="upload"']
+    assert "a/1" not in own.text
+    assert 'id="search"' not in own.text
+    assert other.status_code == 403
+    assert 'class="upload"' not in other.text

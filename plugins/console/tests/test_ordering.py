@@ -68,7 +68,8 @@ def test_pages_follow_the_order_and_show_the_open_object(console, s3, bucket):
     first = console.get(f"/buckets/{bucket}?sort=name&order=desc")
     second = console.get(html.unescape(re.search(r'rel="next" href="([^"]*)"', first.text)[1]))
     assert entries(first) + entries(second) == keys
-    assert ("201\N{EN DASH}205 of 205" in second.text, 'rel="prev"' in second.text) == (True, True)
+    assert "201\N{EN DASH}205 of 205" in second.text
+    assert 'rel="prev"' in second.text
     assert entries(console.get(f"/buckets/{bucket}?object=5")) == keys[200:]
     assert sorted(console.get(f"/buckets/{bucket}/entries").json()["key"]) == sorted(keys)
 
@@ -77,10 +78,12 @@ def test_question_counts_the_contents_of_a_folder_also_with_versioning(console, 
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     form = {"folder": "f/", "prefix": ""}
     question = console.post(f"/buckets/{bucket}/delete", data={**form, "ask": "1"}).text
-    assert ("5 objects, 15 B" in question, "You can undo this" in question) == (True, True)
+    assert "5 objects, 15 B" in question
+    assert "You can undo this" in question
     before = entries(folder())
     result = console.post(f"/buckets/{bucket}/delete", data=form, follow_redirects=True).text
-    assert ("Deleted f/ (5 objects)." in result, entries(folder())) == (True, [])
+    assert "Deleted f/ (5 objects)." in result
+    assert entries(folder()) == []
     console.post(f"/buckets/{bucket}/deleted", data={"undo": "1"})
     assert entries(folder()) == before
 
@@ -97,7 +100,8 @@ def test_user_who_may_not_read_the_versioning_is_not_told_that_deletions_are_fin
     assert "Deleted objects" in user.get(f"/buckets/{bucket}").text
     assert "Deleted objects" not in sign_in_with({"ListBucket": bucket}).get(f"/buckets/{bucket}").text
     question = user.post(f"/buckets/{bucket}/ask-before-deletion", data={"key": "k"}).text
-    assert ("You may not see that setting" in question, "cannot be undone" in question) == (True, False)
+    assert "You may not see that setting" in question
+    assert "cannot be undone" not in question
 
 
 def test_folder_is_sorted_from_pages_if_only_listings_with_a_delimiter_are_allowed(

@@ -86,7 +86,8 @@ def test_stopped_server_gives_a_whole_page(tmp_path):
             sign_in_with_bucket(client)
             server.stop()
             reply = client.get("/buckets/photos")
-            assert (reply.status_code, "Sign out" in reply.text) == (502, True)
+            assert reply.status_code == 502
+            assert "Sign out" in reply.text
     finally:
         server.kill()
 
@@ -97,7 +98,8 @@ def test_console_without_a_server_is_an_error():
         endpoint = f"http://127.0.0.1:{held.getsockname()[1]}"
         command = [sys.executable, "-m", "bleepstore", "console", "--endpoint", endpoint, "--port", "0"]
         done = subprocess.run(command, capture_output=True, text=True)
-    assert (done.returncode, "no server is running there" in done.stderr) == (2, True)
+    assert done.returncode == 2
+    assert "no server is running there" in done.stderr
 
 
 def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
@@ -110,7 +112,8 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
             assert "photos/snapshots" not in client.get("/buckets/photos").text
             assert "does not take snapshots" in client.get("/buckets/photos/snapshots").text
             form = client.get("/jobs/new?path=photos", follow_redirects=True).text
-            assert ("Add tags" in form, "Change the encryption key" in form) == (True, False)
+            assert "Add tags" in form
+            assert "Change the encryption key" not in form
 
 
 def test_upload_to_gateway_compares_parts_and_objects_by_content(tmp_path, sign_in):
@@ -131,7 +134,8 @@ def test_upload_to_gateway_compares_parts_and_objects_by_content(tmp_path, sign_
             console.put("/buckets/files/file", params=file, content=content)
             for content in (b"987654321", b"123456789")
         )
-        assert (other.status_code, same.json()) == (412, {"unchanged": True})
+        assert other.status_code == 412
+        assert same.json() == {"unchanged": True}
 
 
 @pytest.mark.ci
@@ -171,7 +175,8 @@ def test_release_0_5_shows_the_state_of_its_backups_and_no_form(tmp_path):
         wait_for(lambda: target_of(server)["newest"])
         sign_in_with_bucket(client)
         page = client.get("/backups").text
-    assert ("Newest backup" in page, "a release after 0.5" in page) == (True, True)
+    assert "Newest backup" in page
+    assert "a release after 0.5" in page
     assert 'action="/backups/' not in page
 
 

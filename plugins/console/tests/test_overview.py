@@ -195,7 +195,8 @@ def test_chart_has_a_round_axis_and_shows_a_single_error():
     history = history_of({}, {"client_errors": 4999, "server_errors": 1}, {"sent_bytes": 700 * 1024}, {})
     requests, errors, traffic = history.charts()
     assert history.unknown_width == 25
-    assert (requests.bars, [text for _, text in requests.labels]) == ([], ["2", "1", "0"])
+    assert requests.bars == []
+    assert [text for _, text in requests.labels] == ["2", "1", "0"]
     assert [text for _, text in errors.labels] == ["6,000", "3,000", "0"]
     assert [text for _, text in traffic.labels] == ["1.0 MiB", "512 KiB", "0"]
     (bar,) = errors.bars

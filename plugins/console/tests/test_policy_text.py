@@ -10,7 +10,8 @@ LONG = '{"Id":[' + "{}, " * 100_000 + "0]}"
 
 @pytest.mark.parametrize("text", [DEEP, LONG], ids=["deep", "long"])
 def test_costly_text_is_passed_on_unchanged(text):
-    assert (len(for_editing(text)), len(for_saving(text))) == (len(text), len(text))
+    assert len(for_editing(text)) == len(text)
+    assert len(for_saving(text)) == len(text)
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,9 @@ def test_type_is_detected_by_first_bytes(start, declared, found):
 
 def test_image_without_type_is_shown_as_image():
     shown = preview(PNG)
-    assert (shown.kind, shown.type, shown.note) == ("image", "image/png", "")
+    assert shown.kind == "image"
+    assert shown.type == "image/png"
+    assert shown.note == ""
 
 
 @pytest.mark.parametrize("start", [PNG + b"\0\0\x80\0" * 2, b"GIF89a" + b"\0\x80" * 2], ids=["PNG", "GIF"])
@@ -57,7 +59,8 @@ def test_image_with_type_of_text_is_shown_as_image_with_a_note():
 
 def test_page_with_type_of_image_is_shown_as_text_with_a_note():
     shown = preview(b"<script>alert(1)</script>", declared="image/png")
-    assert (shown.kind, shown.text) == ("text", "<script>alert(1)</script>")
+    assert shown.kind == "text"
+    assert shown.text == "<script>alert(1)</script>"
     assert shown.note == "The content type is image/png, but the content is text."
 
 
@@ -92,7 +95,8 @@ def test_cut_character_at_the_end_does_not_make_text_binary():
 )
 def test_text_is_decoded(content, declared, text, encoding):
     shown = preview(content, declared=declared)
-    assert (shown.text, shown.type) == (text, f"text/plain; charset={encoding}")
+    assert shown.text == text
+    assert shown.type == f"text/plain; charset={encoding}"
 
 
 def test_json_is_indented_and_keeps_its_values():
@@ -123,7 +127,8 @@ def test_deep_json_has_a_bounded_size():
 
 def test_csv_is_a_table():
     shown = preview(b'name,size\n"a, b",1\n\nc,2\n', "list.csv")
-    assert (shown.kind, shown.rows) == ("table", [["name", "size"], ["a, b", "1"], ["c", "2"]])
+    assert shown.kind == "table"
+    assert shown.rows == [["name", "size"], ["a, b", "1"], ["c", "2"]]
     assert table("a;b\n1;2", ";", is_cut=False) == [["a", "b"], ["1", "2"]]
 
 
@@ -161,5 +166,6 @@ def test_packed_text_is_unpacked_up_to_a_limit():
 
     assert _unpacked(gzip.compress(b"words"), is_cut=False) == (b"words", False)
     start, is_cut = _unpacked(gzip.compress(bytes(100_000_000)), is_cut=False)
-    assert (len(start), is_cut) == (START, True)
+    assert len(start) == START
+    assert is_cut is True
     assert _unpacked(b"\x1f\x8b words", is_cut=False) == (b"\x1f\x8b words", False)

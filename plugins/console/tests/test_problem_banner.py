@@ -131,7 +131,8 @@ def test_loss_is_acknowledged_and_the_visitor_returns_to_the_page(console, recor
     form = form_of(console.get("/?bucket=x"))
     for _ in range(2):  # the second time it is gone already
         reply = console.post("/problems/acknowledge", data=form)
-        assert (reply.status_code, reply.headers["location"]) == (303, "/?bucket=x")
+        assert reply.status_code == 303
+        assert reply.headers["location"] == "/?bucket=x"
     assert "3 are lost" not in banner(console.get("/"))
     assert [problem["kind"] for problem in problems(server)] == [DAMAGE.kind]
 

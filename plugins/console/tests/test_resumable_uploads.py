@@ -57,7 +57,8 @@ def test_begun_upload_continues_with_the_checksums_of_its_parts(ask, s3, bucket,
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": algorithm}}
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
     plan = ask("POST").json()
-    assert (plan["part_size"], plan["stored_parts"]) == (PART, {})
+    assert plan["part_size"] == PART
+    assert plan["stored_parts"] == {}
     etags = {number: send_part(ask, plan["upload"], number) for number in (1, 3)}
     parts = {str(number): {"etag": etags[number], "checksum": checksum(part(number))} for number in etags}
     assert ask("POST").json() == {**plan, "stored_parts": parts}
@@ -111,7 +112,8 @@ def test_upload_of_another_file_starts_at_the_beginning(ask, changed):
 def test_complete_without_all_parts_is_refused(ask, s3, bucket):
     plan = ask("POST").json()
     reply = complete(ask, plan["upload"], {1: send_part(ask, plan["upload"], 1)})
-    assert (reply.status_code, reply.json()["code"]) == (409, "IncompleteUpload")
+    assert reply.status_code == 409
+    assert reply.json()["code"] == "IncompleteUpload"
     assert "Contents" not in s3.list_objects_v2(Bucket=bucket)
 
 

@@ -43,7 +43,9 @@ def test_search_takes_words_and_patterns_and_ignores_accents(found, s3, filled):
 def test_user_of_a_folder_searches_all_of_it_from_an_inner_folder(sign_in_with, filled):
     user = sign_in_with({"ListBucket": filled}, folders="2026/*")
     page = user.get(f"/buckets/{filled}/search", params={"text": "cat", "folder": "2026/dogs/"}).text
-    assert ("2026/Cat.jpg" in page, "cat_1.txt" in page, "Search in 2026" in page) == (True, False, True)
+    assert "2026/Cat.jpg" in page
+    assert "cat_1.txt" not in page
+    assert "Search in 2026" in page
 
 
 def test_search_in_a_server_without_words_sends_the_text():
@@ -80,7 +82,8 @@ def test_script_gets_rows_and_the_position(console, filled):
         f"/buckets/{filled}/search", params={"text": "REX"}, headers={"Accept": "application/json"}
     )
     part = reply.json()
-    assert (part["rows"].count("<tr"), part["after"]) == (1, None)
+    assert part["rows"].count("<tr") == 1
+    assert part["after"] is None
     assert "2026/dogs/rex.jpg" in part["rows"]
 
 

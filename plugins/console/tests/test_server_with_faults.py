@@ -31,4 +31,6 @@ def test_pages_work_while_all_requests_of_tests_fail(sign_in, tmp_path):
         requests = asyncio.run(rehearse(server, "GET", "requests", after=fault["position"]))["requests"]
     finally:
         server.kill()
-    assert (page.status_code, hits, requests) == (200, 0, [])
+    assert page.status_code == 200
+    assert hits == 0
+    assert requests == []

@@ -78,11 +78,9 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
     save("lifecycle", do="enable", id="old <logs>")
     assert "Would delete 4 objects (20 B) within 9 days" in page(days=9)
     (rule,) = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
-    assert (rule["Status"], rule["Expiration"], rule["Filter"]) == (
-        "Enabled",
-        {"Days": 5},
-        {"Prefix": "logs/"},
-    )
+    assert rule["Status"] == "Enabled"
+    assert rule["Expiration"] == {"Days": 5}
+    assert rule["Filter"] == {"Prefix": "logs/"}
     save("lifecycle", do="delete", id="old <logs>")
     with pytest.raises(ClientError, match="NoSuchLifecycleConfiguration"):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
@@ -221,7 +219,8 @@ def test_user_is_offered_only_what_it_may_change(console, sign_in, bucket):
     for tab in tabs:
         assert "<button" not in visitor.get(tab).text.partition("<main")[2], tab
     refused = visitor.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 GB"})
-    assert (refused.status_code, "is restricted to administrators" in refused.text) == (403, True)
+    assert refused.status_code == 403
+    assert "is restricted to administrators" in refused.text
 
 
 @pytest.mark.full
@@ -281,7 +280,8 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
         assert "keep_deleted" not in console.get("/").text
         console.post(f"{path}/deleted", data={"do": "enable"})
         earlier = console.get("/buckets/images/at", params={"time": datetime.now(UTC).isoformat()}).text
-        assert ("No versions of that time" in earlier, "Go back to this time" in earlier) == (True, False)
+        assert "No versions of that time" in earlier
+        assert "Go back to this time" not in earlier
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),

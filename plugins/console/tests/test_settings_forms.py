@@ -60,7 +60,8 @@ def titles(page):
 
 def test_all_tabs_open_as_form_and_as_text(tabs):
     names = titles(tabs.open("versioning"))
-    assert (names[:3], len(names)) == (["Summary", "Policy", "Versioning"], 15)
+    assert names[:3] == ["Summary", "Policy", "Versioning"]
+    assert len(names) == 15
     for title in names[1:-1]:
         for query in ({}, {"edit": "1"}):
             assert f'aria-current="page">{title}<' in tabs.open(title.lower().replace(" ", "-"), **query)
@@ -226,7 +227,8 @@ def test_website_is_turned_on_made_public_and_opened_by_its_link(server, s3, buc
     assert "is not a website" in tabs.send("website", do="off")
     tabs.undo()
     stored = s3.get_bucket_website(Bucket=bucket)
-    assert (stored["IndexDocument"], stored["RoutingRules"]) == ({"Suffix": "b"}, rules)
+    assert stored["IndexDocument"] == {"Suffix": "b"}
+    assert stored["RoutingRules"] == rules
 
 
 @pytest.mark.full

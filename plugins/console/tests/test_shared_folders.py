@@ -34,39 +34,45 @@ def test_first_page_and_sidebar_have_the_folder_under_the_user_name(sign_in_with
     assert re.search(r"<h1>Shared with user-\w+</h1>", page.text)
     assert "Browse, download, upload, delete" in page.text
     opened = user.get(folder)
-    assert (opened.status_code, f"{filled}/settings" in opened.text) == (200, True)
+    assert opened.status_code == 200
+    assert f"{filled}/settings" in opened.text
 
 
 def test_breadcrumbs_link_only_to_folders_that_open(sign_in_with, console, filled):
     user = sign_in_with({"ListBucket": filled}, folders="home/anna/*")
     address = f"/buckets/{filled}?prefix=home/anna/2026/"
     own, all_ = (links(one.get(address), '<h1 class="path"', "</h1>") for one in (user, console))
-    assert (own, len(all_)) == ([f"/buckets/{filled}?prefix=home/anna/", address], 4)
+    assert len(all_) == 4
+    assert own == [f"/buckets/{filled}?prefix=home/anna/", address]
 
 
 @pytest.mark.parametrize("prefix", ["", "home/", "home/ben/"])
 def test_refused_folder_shows_the_own_folders_of_its_bucket(sign_in_with, filled, prefix):
     rights = {"ListAllMyBuckets": "*", "ListBucket": "console-*"}
     page = sign_in_with(rights, folders="home/anna/*").get(f"/buckets/{filled}", params={"prefix": prefix})
-    assert (page.status_code, in_table(page)) == (403, [f"/buckets/{filled}?prefix=home/anna/"])
+    assert page.status_code == 403
+    assert in_table(page) == [f"/buckets/{filled}?prefix=home/anna/"]
 
 
 def test_user_who_may_only_upload_finds_the_folder(sign_in_with, filled):
     user = sign_in_with({"PutObject": f"{filled}/<i>n & out/*"})
     page = user.get("/")
     (folder,) = in_table(page)
-    assert ("Upload only" in page.text, "<i>n" in page.text) == (True, False)
+    assert "Upload only" in page.text
+    assert "<i>n" not in page.text
     assert 'id="unlisted"' in user.get(folder).text
 
 
 def test_user_without_rights_is_told_whom_to_ask(sign_in_with, filled):
     page = sign_in_with({"ListBucket": "no-such-bucket"}).get("/")
-    assert ("No shared folder was found" in page.text, in_sidebar(page)) == (True, [])
+    assert "No shared folder was found" in page.text
+    assert in_sidebar(page) == []
 
 
 def test_pattern_is_shown_without_the_names_of_its_buckets(sign_in_with, filled):
     page = sign_in_with({"PutObject": "console-*/in/*"}).get("/")
-    assert ("<code>console-*</code>: upload only" in page.text, filled in page.text) == (True, False)
+    assert "<code>console-*</code>: upload only" in page.text
+    assert filled not in page.text
 
 
 @pytest.mark.parametrize("secret_key", ["", "a chosen secret"])
@@ -89,4 +95,5 @@ def test_snapshots_for_user_with_one_folder_offer_only_allowed_changes(sign_in_w
     more = {"bleepstore:CreateSnapshot": filled} if may_take else {}
     user = sign_in_with({"ListBucket": filled, **more}, folders="home/anna/*")
     page = user.get(f"/buckets/{filled}/snapshots").text
-    assert ("Take a snapshot" in page, "Fork the bucket" in page) == (may_take, False)
+    assert ("Take a snapshot" in page) == may_take
+    assert "Fork the bucket" not in page

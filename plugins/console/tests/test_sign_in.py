@@ -24,7 +24,8 @@ def keys(access_key=FIRST.access_key, secret_key=FIRST.secret_key):
 def test_page_without_session_asks_for_keys_and_comes_back(visitor):
     asked = visitor.get(PAGE)
     reply = visitor.post(asked.headers["location"], data=keys())
-    assert (asked.status_code, reply.status_code) == (303, 303)
+    assert asked.status_code == 303
+    assert reply.status_code == 303
     assert reply.headers["location"] == PAGE
 
 
@@ -115,11 +116,13 @@ def test_every_page_forbids_scripts_that_are_not_the_consoles(console):
 
 def test_browser_keeps_static_files_but_no_pages(console):
     page = console.get("/")
-    assert (page.headers["cache-control"], f'"{STATIC}/console.css"' in page.text) == ("no-store", True)
+    assert page.headers["cache-control"] == "no-store"
+    assert f'"{STATIC}/console.css"' in page.text
     assert "immutable" in console.get(f"{STATIC}/console.css").headers["cache-control"]
     for missing in (f"{STATIC}/missing.css", "/static/of-another-release/console.css"):
         reply = console.get(missing)
-        assert (reply.status_code, reply.headers["cache-control"]) == (404, "no-store")
+        assert reply.status_code == 404
+        assert reply.headers["cache-control"] == "no-store"
 
 
 def test_address_of_static_files_changes_with_an_imported_module(tmp_path):

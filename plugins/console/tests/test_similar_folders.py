@@ -45,7 +45,9 @@ def test_key_for_the_similar_folder_keeps_the_expiry(console, s3, bucket):
     limits = {"key_rights": "read-only", "key_bucket": f"{bucket}/{TYPED}", "expires": "2099-01-31T12:00"}
     assert "Unicode form" in post(console, "/users/keys", user=name, action="create", **limits)
     page = press(console, console.get("/users", params={"user": name}).text, "Create a key for this name")
-    assert (OF_MAC in page, "2099-01-31" in page, "has no objects yet" in page) == (True, True, False)
+    assert OF_MAC in page
+    assert "2099-01-31" in page
+    assert "has no objects yet" not in page
 
 
 def test_empty_folder_links_to_the_similar_one_only_for_those_who_may_list(console, sign_in_with, s3, bucket):

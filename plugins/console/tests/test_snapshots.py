@@ -97,19 +97,23 @@ def test_taken_or_invalid_name_is_explained_and_stays_in_the_form(console, bucke
     take(console, bucket)
     reply = console.post(f"/buckets/{bucket}/snapshots", data={"name": name})
     page = text(reply, status)
-    assert ("No snapshot was taken." in page, f'value="{name}"' in page) == (True, True)
-    assert (len(links(page, "/remove")), "<b>" in reply.text) == (1, False)
+    assert "No snapshot was taken." in page
+    assert f'value="{name}"' in page
+    assert len(links(page, "/remove")) == 1
+    assert "<b>" not in reply.text
 
 
 def test_snapshot_shows_its_own_folders_and_objects_and_no_writes(console, snapshot):
     [folder] = links(text(console.get(snapshot)), "prefix=a/")
     page = text(console.get(folder))
     assert "This is the snapshot <strong>monday</strong>" in page
-    assert (f"{snapshot}?prefix=a/b/" in page, "added" in page) == (True, False)
+    assert f"{snapshot}?prefix=a/b/" in page
+    assert "added" not in page
     assert "<form" not in page.partition("<main")[2]
     [download] = links(page, "/file")
     reply = console.get(download)
-    assert (reply.content, reply.headers["content-disposition"]) == (b"old", "attachment; filename*=UTF-8''1")
+    assert reply.content == b"old"
+    assert reply.headers["content-disposition"] == "attachment; filename*=UTF-8''1"
 
 
 def test_strange_key_in_a_snapshot_is_text_and_is_downloaded(console, s3, bucket, strange_key):
@@ -130,7 +134,8 @@ def test_next_page_stays_in_the_snapshot(console, s3, bucket):
     s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in keys]})
     first = text(console.get(snapshot, params={"prefix": "a/"}))
     second = text(console.get(links(first, "after=")[0]))
-    assert (re.findall(r"key=([^&]*)", first + second), links(second, "after=")) == (keys, [])
+    assert re.findall(r"key=([^&]*)", first + second) == keys
+    assert links(second, "after=") == []
 
 
 @pytest.mark.parametrize("name", ["unknown", "", "ü", "a\r\nb"])
@@ -156,7 +161,8 @@ def test_restore_counts_first_and_names_the_kept_snapshot(console, s3, bucket, s
 def test_restore_with_versioning_names_no_snapshot(console, s3, bucket, snapshot):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     page = text(console.post(f"{snapshot}/restore", follow_redirects=True))
-    assert ("3 restored, 1 deleted.<" in page, contents(s3, bucket)) == (True, OLD)
+    assert "3 restored, 1 deleted.<" in page
+    assert contents(s3, bucket) == OLD
 
 
 def test_restore_reports_objects_that_the_visitor_may_not_change(console, s3, bucket, snapshot):
@@ -182,7 +188,8 @@ def test_fork_of_a_bucket_with_a_deny_shows_the_warning(console, s3, bucket, sna
     s3.put_bucket_policy(Bucket=bucket, Policy=no_deletions(bucket))
     name, page = fork(console, bucket)
     assert re.search(r'role="alert">[^<]*den(y|ies)', page, re.IGNORECASE), page
-    assert ("Open the fork" in page, contents(s3, name)) == (True, NEW)
+    assert "Open the fork" in page
+    assert contents(s3, name) == NEW
 
 
 def test_fork_with_a_taken_name_shows_the_form_again(console, bucket, snapshot):
@@ -199,7 +206,8 @@ def test_fork_above_the_quota_is_not_shown_as_a_missing_right(console, server, b
         page = text(console.post(f"/buckets/{bucket}/forks", data={"name": f"{bucket}-fork"}), 403)
     finally:
         admin_call(server, "PUT", path, {"max_bytes": None, "max_objects": None})
-    assert ("The quota is exceeded" in page, "can give you the right" in page) == (True, False)
+    assert "The quota is exceeded" in page
+    assert "can give you the right" not in page
 
 
 def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_with, s3, bucket, snapshot):
@@ -207,7 +215,8 @@ def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_wit
     form = {"name": bucket, "content": "on"}
     for person in (console, sign_in_with({"*": "*"})):  # s3:* does not list snapshots
         page = text(person.get(path))
-        assert (">1 snapshot</a>" in page, 'id="delete-name"' in page) == (True, False)
+        assert ">1 snapshot</a>" in page
+        assert 'id="delete-name"' not in page
         page = text(person.post(path, data=form), 409)
         assert "Nothing was deleted, because the bucket has 1 snapshot." in page
     assert contents(s3, bucket) == NEW
@@ -220,7 +229,8 @@ def test_user_with_all_rights_of_s3_cannot_use_snapshots(sign_in_with, s3, bucke
     path = f"/buckets/{bucket}"
     assert links(text(user.get(path)), "/snapshots") == []
     page = text(user.get(f"{path}/snapshots"))
-    assert ("You may not see the snapshots" in page, "Take a snapshot" in page) == (True, False)
+    assert "You may not see the snapshots" in page
+    assert "Take a snapshot" not in page
     reads = (snapshot, f"{snapshot}/restore", f"{path}/file?key=top&snapshot=monday")
     writes = (f"{path}/snapshots", f"{snapshot}/restore", f"{snapshot}/remove")
     assert {reply.status_code for reply in (*map(user.get, reads), *map(user.post, writes))} == {403}
@@ -233,7 +243,8 @@ def test_reader_browses_a_snapshot_and_is_offered_no_changes(sign_in_with, bucke
     )
     [path] = links(text(reader.get(f"/buckets/{bucket}")), "/snapshots")
     pages = text(reader.get(path)) + text(reader.get(snapshot))
-    assert (links(pages, "/(?:forks|restore|remove)"), "Take a snapshot" in pages) == ([], False)
+    assert links(pages, "/(?:forks|restore|remove)") == []
+    assert "Take a snapshot" not in pages
     assert reader.get(links(pages, "/file")[0]).content == b"old"
 
 
@@ -251,8 +262,10 @@ def test_running_copies_show_their_progress_and_cannot_be_opened(tmp_path, sign_
                 for kind in ("snapshots", "forks")
             )
             for page in (listed, forked):
-                assert ('data-stage="copying"' in page, "0 of up to 1 object<" in page) == (True, True)
-            assert (links(listed, "/restore"), "Open the fork" in forked) == ([], False)
+                assert 'data-stage="copying"' in page
+                assert "0 of up to 1 object<" in page
+            assert links(listed, "/restore") == []
+            assert "Open the fork" not in forked
             assert console.get("/buckets/photos/snapshots/trial").status_code == 303
         assert finished(console, "/buckets/photos/forks/trial") == ["trial"]
         assert "Open the fork" in text(console.get("/buckets/photos/forks/trial"))
@@ -273,6 +286,7 @@ def test_disabled_feature_has_no_link_and_its_snapshots_can_be_removed(tmp_path,
         page = text(console.get("/buckets/photos/snapshots"))
         assert links(page, "/(?:forks|snapshots/)") == [f"{snapshot}/remove"]
         page = text(console.post(f"{snapshot}/remove", follow_redirects=True))
-        assert ("does not take snapshots" in page, "Take a snapshot" in page) == (True, False)
+        assert "does not take snapshots" in page
+        assert "Take a snapshot" not in page
     finally:
         server.kill()

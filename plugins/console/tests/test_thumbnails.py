@@ -126,7 +126,8 @@ def test_thumbnail_keeps_transparency(thumbnail_of, mode, format_):
     logo = Image.new("RGBA", (800, 600))
     logo.paste((*RED, 255), (0, 0, 400, 600))
     alpha = thumbnail_of(saved(logo.convert(mode), format_)).getchannel("A")
-    assert (alpha.getpixel((50, 150)), alpha.getpixel((350, 150))) == (255, 0)
+    assert alpha.getpixel((50, 150)) == 255
+    assert alpha.getpixel((350, 150)) == 0
 
 
 def test_thumbnail_of_16_bit_grey_is_not_white(thumbnail_of):
@@ -149,17 +150,20 @@ def test_thumbnail_of_strange_key_is_found(ask, strange_key):
 def test_thumbnail_of_missing_object_is_plain_error(console, bucket):
     for key, status in (("missing.jpg", 404), ("", 400)):
         reply = console.get(f"/buckets/{bucket}/thumbnail", params={"key": key})
-        assert (reply.status_code, reply.headers["cache-control"]) == (status, "no-store")
+        assert reply.status_code == status
+        assert reply.headers["cache-control"] == "no-store"
         assert reply.headers["content-type"].startswith("text/plain")
 
 
 def test_cached_thumbnail_needs_right_and_unchanged_object(ask, console, sign_in_with, bucket):
     first = ask(saved(red(), "JPEG"))
-    assert (first.headers["cache-control"], first.headers["vary"]) == ("private, no-cache", "Cookie")
+    assert first.headers["cache-control"] == "private, no-cache"
+    assert first.headers["vary"] == "Cookie"
     path = first.url.raw_path.decode()
     cached = {"if-none-match": first.headers["etag"]}
     unchanged = console.get(path, headers=cached)
-    assert (unchanged.status_code, unchanged.headers["cache-control"]) == (304, "private, no-cache")
+    assert unchanged.status_code == 304
+    assert unchanged.headers["cache-control"] == "private, no-cache"
     next_person = sign_in_with({"ListBucket": bucket})
     assert next_person.get(path, headers=cached).status_code == 403
     assert next_person.get(path).status_code == 403

@@ -26,7 +26,8 @@ def test_put_stores_file_under_any_name_with_its_date(console, s3, bucket, key):
     assert put(console, bucket, key, type="text/x-mine").status_code == 204
     stored = s3.get_object(Bucket=bucket, Key=key)
     assert stored["Body"].read() == b"content"
-    assert (stored["ContentType"], stored["Metadata"]) == ("text/x-mine", {"mtime": "1600000000.123"})
+    assert stored["ContentType"] == "text/x-mine"
+    assert stored["Metadata"] == {"mtime": "1600000000.123"}
 
 
 def test_put_without_type_uses_the_ending(console, s3, bucket):
@@ -45,7 +46,8 @@ def test_put_without_type_uses_the_ending(console, s3, bucket):
 def test_put_of_taken_name_keeps_object_until_replace_is_chosen(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"before")
     reply = put(console, bucket, "k", bytes(3 * MIB))
-    assert (reply.status_code, reply.json()["code"]) == (412, "ObjectExists")
+    assert reply.status_code == 412
+    assert reply.json()["code"] == "ObjectExists"
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"before"
     assert put(console, bucket, "k", replace=1).status_code == 204
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"content"
@@ -62,7 +64,8 @@ def test_repeated_put_of_the_same_file_is_reported_as_unchanged(console, bucket)
 def test_put_with_same_size_and_date_compares_the_content(console, s3, bucket, encryption):
     s3.put_object(Bucket=bucket, Key="k", Body=b"before", Metadata={"mtime": "1600000000.123"}, **encryption)
     reply = put(console, bucket, "k", b"after!")
-    assert (reply.status_code, reply.json()["code"]) == (412, "ObjectExists")
+    assert reply.status_code == 412
+    assert reply.json()["code"] == "ObjectExists"
     assert put(console, bucket, "k", b"before").json() == {"unchanged": True}
 
 
@@ -77,7 +80,8 @@ def test_put_by_person_who_may_not_read_the_object_keeps_both(sign_in_with, s3, 
 
 def test_put_beyond_quota_is_answered_with_the_reason(console, s3):
     reply = put(console, "small", "large", bytes(7 * MIB))
-    assert (reply.status_code, reply.json()["code"]) == (403, "QuotaExceeded")
+    assert reply.status_code == 403
+    assert reply.json()["code"] == "QuotaExceeded"
     assert "may store 1048576 bytes" in reply.json()["message"]
     assert names(s3, "small") == []
 
@@ -119,7 +123,8 @@ def test_form_stores_files_of_any_size(console, s3, bucket):
     reply = send_form(
         console, bucket, ("a/b.txt", b"small", "text/x-mine"), ("empty", b""), ("large", large), prefix="up/"
     )
-    assert (reply.status_code, reply.headers["location"]) == (303, f"/buckets/{bucket}?prefix=up/")
+    assert reply.status_code == 303
+    assert reply.headers["location"] == f"/buckets/{bucket}?prefix=up/"
     assert names(s3, bucket) == ["up/a/b.txt", "up/empty", "up/large"]
     assert s3.get_object(Bucket=bucket, Key="up/large")["Body"].read() == large
     assert s3.head_object(Bucket=bucket, Key="up/a/b.txt")["ContentType"] == "text/x-mine"
@@ -145,7 +150,8 @@ def test_form_of_visitor_who_may_only_write_keeps_both(sign_in_with, s3, bucket,
     assert s3.head_object(Bucket=bucket, Key="taken (2)")["ContentLength"] == size
     assert names(s3, bucket) == ["new", "taken", "taken (2)"]
     page = writer.get(f"/buckets/{bucket}").text
-    assert ("1 name got a number" in page, "replace existing files" in page) == (True, False)
+    assert "1 name got a number" in page
+    assert "replace existing files" not in page
 
 
 def test_form_of_another_site_stores_nothing(console, s3, bucket):

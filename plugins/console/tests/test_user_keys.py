@@ -115,7 +115,9 @@ def test_chosen_secret_works_and_is_in_no_reply_or_log(console, server, connect,
 def test_refused_key_leaves_no_user_and_keeps_the_form(console, iam, name, rights, fields, status, cause):
     reply = console.post("/users", data={"name": name, **rights, **fields})
     form = open_form(reply)
-    assert (reply.status_code, cause in form, fields["secret_key"] in reply.text) == (status, True, False)
+    assert reply.status_code == status
+    assert cause in form
+    assert fields["secret_key"] not in reply.text
     for text in (name, fields["access_key"], rights.get("bucket", "")):
         assert f'value="{text}"' in form
     assert f"selected>{rights['rights']}<" in form
@@ -126,7 +128,8 @@ def test_refused_key_leaves_no_user_and_keeps_the_form(console, iam, name, right
 def test_refused_name_keeps_the_existing_user(console, iam, add_user, name):
     add_user(rights="read-only")
     reply = console.post("/users", data={"name": name, "rights": "admin"})
-    assert (reply.status_code, "already exists" in open_form(reply)) == (409, True)
+    assert reply.status_code == 409
+    assert "already exists" in open_form(reply)
     assert len(iam.list_access_keys(UserName=name)["AccessKeyMetadata"]) == 1
 
 
@@ -153,7 +156,9 @@ def test_refused_further_key_changes_nothing_and_keeps_the_form(console, iam, ad
     reply = console.post(
         "/users/keys", data={"user": name, "action": "create", "secret_key": SECRET, **fields}
     )
-    assert (reply.status_code, SECRET in reply.text, reply.text.count("</textarea>")) == (400, False, 1)
+    assert reply.status_code == 400
+    assert SECRET not in reply.text
+    assert reply.text.count("</textarea>") == 1
     assert cause in alert(reply)
     assert all(text in open_form(reply) for text in (alert(reply), *fields.values()))
     assert len(iam.list_access_keys(UserName=name)["AccessKeyMetadata"]) == 1
@@ -173,7 +178,9 @@ def test_second_key_needs_only_the_permission_of_aws(iam, sign_in, add_user, nam
     visitor = sign_in(key)
     empty = dict.fromkeys(("user", "access_key", "secret_key", "expires", "key_rights", "policy"), "")
     second, third = (visitor.post("/users/keys", data={"action": "create", **empty}) for _ in range(2))
-    assert (second.status_code, third.status_code, "iam:AddAccessKey" in alert(third)) == (303, 403, True)
+    assert second.status_code == 303
+    assert third.status_code == 403
+    assert "iam:AddAccessKey" in alert(third)
 
 
 @pytest.mark.full
@@ -216,7 +223,8 @@ def test_missing_bucket_and_missing_rights_get_notes(console, add_user, name):
 @pytest.mark.parametrize("access_key", ["0", "<b>\"'&amp;%41+#?\\`$(x);=", "k" * 128], ids=len)
 def test_unusual_access_key_signs_in_and_is_deleted(console, sign_in, iam, add_user, name, access_key):
     page = add_user(rights="read-only", access_key=access_key, secret_key=f" {SECRET} ")
-    assert (shown_key(page).access_key, "<b>" in page) == (access_key, False)
+    assert shown_key(page).access_key == access_key
+    assert "<b>" not in page
     (link,) = re.findall(r'href="(/users/cyberduck[^"]*)', page)
     assert httpx.URL(html.unescape(link)).params["key"] == access_key
     assert sign_in(Account(access_key, f" {SECRET} ")).get("/").status_code == 200
@@ -242,7 +250,8 @@ def test_limited_key_is_offered_no_forms_and_gets_the_reason(sign_in, add_user, 
     add_user(rights="admin")
     visitor = sign_in(add_key(**limit))
     page = visitor.get("/users", params={"user": name}).text
-    assert ("Such a key cannot change users or keys" in page, 'post" action="/users' in page) == (True, False)
+    assert "Such a key cannot change users or keys" in page
+    assert 'post" action="/users' not in page
     for path, fields in (
         ("/users", {"name": f"{name}-2"}),
         ("/users/keys", {"user": name, "action": "create"}),
@@ -250,7 +259,8 @@ def test_limited_key_is_offered_no_forms_and_gets_the_reason(sign_in, add_user, 
         ("/users/delete", {"user": name, "typed": name}),
     ):
         reply = visitor.post(path, data=fields)
-        assert (reply.status_code, "cannot manage users or keys" in alert(reply)) == (403, True)
+        assert reply.status_code == 403
+        assert "cannot manage users or keys" in alert(reply)
 
 
 @pytest.mark.full
@@ -269,7 +279,8 @@ def test_rights_for_a_folder_open_it_and_break_no_page(
     visitor = sign_in(key)
     base = f"/buckets/{bucket}"
     folder = visitor.get("/open", params={"name": f"{bucket}/raw/"}, follow_redirects=True).text
-    assert ('class="upload"' in folder, "inside.txt" in folder) == (True, rights == "read-write")
+    assert 'class="upload"' in folder
+    assert ("inside.txt" in folder) == (rights == "read-write")
     assert visitor.put(f"{base}/file", params={"key": "raw/new.txt"}, content=b"text").is_success
     file = {"key": "raw/in-parts.txt", "size": 4, "modified": 1000}
     file["upload"] = visitor.post(f"{base}/uploads", params=file).json()["upload"]
@@ -303,9 +314,11 @@ def test_expired_key_ends_the_sign_in_and_its_links(console, sign_in, add_user, 
     replies += [visitor.get(path) for path, visitor in visitors.items()]
     assert all("your access key has expired" in next_page(visitors["/"], reply) for reply in replies)
     again = visitors["/"].post("/sign-in", data={"access_key": key.access_key, "secret_key": key.secret_key})
-    assert (again.status_code, "This access key has expired" in alert(again)) == (403, True)
+    assert again.status_code == 403
+    assert "This access key has expired" in alert(again)
     page = console.get("/users", params={"user": name}).text
-    assert (">Expired<" in page, f'aria-label="Delete {key.access_key}"' in page) == (True, True)
+    assert ">Expired<" in page
+    assert f'aria-label="Delete {key.access_key}"' in page
 
 
 def test_link_of_a_key_that_expires_earlier_has_its_time(sign_in, add_user, add_key, bucket):
@@ -325,7 +338,8 @@ def test_temporary_key_at_the_sign_in_gets_the_reason(console, connect):
     keys = connect(FIRST, "sts").get_session_token()["Credentials"]
     fields = {"access_key": keys["AccessKeyId"], "secret_key": keys["SecretAccessKey"]}
     reply = console.post("/sign-in", data=fields)
-    assert (reply.status_code, "needs a permanent access key" in alert(reply)) == (403, True)
+    assert reply.status_code == 403
+    assert "needs a permanent access key" in alert(reply)
 
 
 @pytest.mark.full

@@ -87,7 +87,8 @@ def test_lines_for_python_and_duckdb_are_valid(console, server, name):
 def test_cyberduck_profile_has_the_address_and_no_secret(console, server):
     profile = plistlib.loads(console.get("/users/cyberduck", params={"key": "AKIA1"}).content)
     address = f"{profile['Scheme']}://{profile['Default Hostname']}:{profile['Default Port']}"
-    assert (address, profile["Username Placeholder"]) == (server.url, "AKIA1")
+    assert address == server.url
+    assert profile["Username Placeholder"] == "AKIA1"
 
 
 @pytest.mark.full
@@ -103,7 +104,8 @@ def test_replaced_key_stops_working_when_it_is_disabled(console, server, s3, buc
     console.post("/users/keys", data={"user": name, "key": old.access_key, "action": "delete"})
     page = console.get(f"/users?user={name}").text
     assert f"Deleted the key {old.access_key}." in page
-    assert (f"<code>{old.access_key}" in page, f"<code>{new.access_key}" in page) == (False, True)
+    assert f"<code>{old.access_key}" not in page
+    assert f"<code>{new.access_key}" in page
 
 
 def test_right_that_is_removed_ends_at_once(console, server, s3, bucket, name):
@@ -121,7 +123,8 @@ def test_right_that_is_removed_ends_at_once(console, server, s3, bucket, name):
 def test_user_is_deleted_only_after_its_name_was_typed(console, name):
     add(console, name, "read-write")
     refused = console.post("/users/delete", data={"user": name, "typed": "another"})
-    assert (refused.status_code, name in console.get("/users").text) == (400, True)
+    assert refused.status_code == 400
+    assert name in console.get("/users").text
     console.post("/users/delete", data={"user": name, "typed": name})
     assert f"Deleted the user {name}." in console.get("/users").text
     assert name not in console.get("/users").text
@@ -137,7 +140,8 @@ def test_user_is_deleted_only_after_its_name_was_typed(console, name):
 )
 def test_invalid_rights_create_no_user(console, name, form, sentence):
     reply = console.post("/users", data={"name": name, **form})
-    assert (reply.status_code, sentence in reply.text) == (400, True)
+    assert reply.status_code == 400
+    assert sentence in reply.text
     assert name not in console.get("/users").text
 
 
@@ -152,4 +156,5 @@ def test_user_without_the_right_to_manage_users_sees_no_others(console, sign_in,
 def test_incomplete_form_for_the_removal_of_a_right_is_refused(console, name):
     add(console, name, "read-only")
     reply = console.post("/users/rights", data={"user": name, "action": "DeleteUserPolicy"})
-    assert (reply.status_code, 'role="alert"' in reply.text) == (400, True)
+    assert reply.status_code == 400
+    assert 'role="alert"' in reply.text

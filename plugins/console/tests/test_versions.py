@@ -61,7 +61,8 @@ def test_undo_is_not_offered_if_the_bucket_keeps_nothing(console, s3):
     s3.put_object(Bucket="without-versions", Key="k", Body=b"")
     console.post("/buckets/without-versions/delete", data={"key": ["k"], "prefix": ""})
     text = console.get("/buckets/without-versions").text
-    assert ("Undo" in text, "Deleted objects" in text) == (False, False)
+    assert "Undo" not in text
+    assert "Deleted objects" not in text
     s3.delete_bucket(Bucket="without-versions")
 
 
@@ -72,7 +73,8 @@ def test_deleted_objects_are_listed_and_restored(console, s3, bucket, page, cont
         s3.delete_object(Bucket=bucket, Key=key)
     assert 'value="deleted"' in page("/deleted")
     text = page("/deleted", prefix="a/")
-    assert ('value="a/deleted"' in text, "a/kept" in text) == (True, False)
+    assert 'value="a/deleted"' in text
+    assert "a/kept" not in text
     console.post(f"/buckets/{bucket}/deleted", data={"key": ["a/deleted"], "prefix": "a/"})
     assert contents().keys() == {"a/deleted", "a/kept"}
 
@@ -83,7 +85,8 @@ def test_older_version_becomes_the_latest(console, s3, bucket, page, contents):
     s3.delete_object(Bucket=bucket, Key="k")
     text = page("/versions", key="k")
     versions = re.findall(r'name="version" value="(\w+)"', text)
-    assert (len(versions), "deleted" in text) == (2, True)
+    assert len(versions) == 2
+    assert "deleted" in text
     console.post(f"/buckets/{bucket}/versions", data={"key": "k", "version": versions[-1]})
     assert contents() == {"k": b"first"}
     assert len(re.findall(">Download<", page("/versions", key="k"))) == 3
@@ -114,7 +117,9 @@ def test_folder_is_shown_and_brought_back_as_it_was(console, s3, bucket, page, c
     for key in ("a/2", "a/new", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"new")
     text = page("/at", prefix="a/", time=time)
-    assert (">2<" in text.replace("</svg>", ">"), "a/b/" in text, "new" in text) == (True, True, False)
+    assert ">2<" in text.replace("</svg>", ">")
+    assert "a/b/" in text
+    assert "new" not in text
 
     text = page("/undo", prefix="a/", time=time)
     assert "get their version of that time</dt><dd>2</dd>" in text

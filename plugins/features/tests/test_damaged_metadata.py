@@ -83,7 +83,8 @@ async def test_lifecycle_skips_damaged_object_and_expires_the_others(
         await store.put(bucket, key)
     sql(f"UPDATE current SET {change} WHERE key = x'62'")
     await Lifecycle().round(services)
-    assert (sql("SELECT key FROM current"), is_recorded()) == ([b"b", b"d"], True)
+    assert sql("SELECT key FROM current") == [b"b", b"d"]
+    assert is_recorded() is True
     assert "1 skipped because their metadata is damaged" in caplog.text
 
 
@@ -112,7 +113,8 @@ async def test_lifecycle_skips_damaged_bucket(services, store, bucket, sql, is_r
     store.now += 9 * DAY
     sql(f"UPDATE {damage} = {bucket.id}")
     await Lifecycle().round(services)
-    assert (sql("SELECT bucket_id FROM current"), is_recorded()) == ([bucket.id], True)
+    assert sql("SELECT bucket_id FROM current") == [bucket.id]
+    assert is_recorded() is True
 
 
 @pytest.mark.parametrize("change", ["tags = NULL", "attributes = '{'", f"owner = {NOT_UTF8}"])
@@ -127,7 +129,8 @@ async def test_damaged_upload_is_kept_and_others_expire(
     if has_rule:
         await put_rule(store, bucket, ABORT)
     await (Lifecycle().round if has_rule else expire_uploads)(services)
-    assert (sql("SELECT key FROM uploads"), is_recorded()) == ([b"b"], True)
+    assert sql("SELECT key FROM uploads") == [b"b"]
+    assert is_recorded() is True
 
 
 @pytest.mark.parametrize("name", ["'blob-3'", NOT_UTF8])
@@ -140,7 +143,8 @@ async def test_garbage_with_damaged_name_removes_no_file(
         await store.delete(bucket, key)
     sql(f"UPDATE garbage SET blob = {name} WHERE blob = 'blob-1'")
     assert await remove_garbage(services) == 1
-    assert (set(storage.memory.blobs), is_recorded()) == ({"blob-1", "blob-3"}, True)
+    assert set(storage.memory.blobs) == {"blob-1", "blob-3"}
+    assert is_recorded() is True
 
 
 @pytest.mark.parametrize("change", ["refs = 2", "refs = 1", "id = 'clob-1'"])
@@ -156,7 +160,8 @@ async def test_removal_of_snapshots_with_damaged_references_keeps_the_file(
     await finish_all(services)
     await remove_garbage(services)
     assert [copy.bucket.id for copy in await store.engine.copy_reads.unfinished()] == snapshots[:2]
-    assert (set(storage.memory.blobs), is_recorded()) == ({blob}, True)
+    assert set(storage.memory.blobs) == {blob}
+    assert is_recorded() is True
 
 
 async def test_snapshot_of_damaged_row_is_given_up(services, store, bucket, sql):

@@ -68,8 +68,10 @@ def test_day_of_the_last_use_is_recorded(iam, connect, new_user):
         connect("s3", pair).list_buckets()
     wait_for(lambda: iam.get_access_key_last_used(**key)["AccessKeyLastUsed"]["ServiceName"] != "N/A")
     used = iam.get_access_key_last_used(**key)["AccessKeyLastUsed"]
-    assert (used["ServiceName"], used["Region"]) == ("s3", "us-east-1")
-    assert (used["LastUsedDate"].hour, used["LastUsedDate"].minute) == (0, 0)
+    assert used["ServiceName"] == "s3"
+    assert used["Region"] == "us-east-1"
+    assert used["LastUsedDate"].hour == 0
+    assert used["LastUsedDate"].minute == 0
 
 
 def test_key_is_replaced_under_load_without_a_failed_request(iam, connect, new_user, bucket):

@@ -93,9 +93,11 @@ def test_credential_report_has_the_columns_of_aws(iam, connect, new_user, bucket
     ]
     user = rows[pair.user]
     assert user["arn"] == iam.get_user(UserName=pair.user)["User"]["Arn"]
-    assert (user["access_key_1_active"], user["access_key_2_active"]) == ("true", "false")
+    assert user["access_key_1_active"] == "true"
+    assert user["access_key_2_active"] == "false"
     assert user["access_key_2_last_rotated"].endswith("+00:00")
-    assert (user["access_key_2_last_used_date"], user["password_enabled"]) == ("N/A", "false")
+    assert user["access_key_2_last_used_date"] == "N/A"
+    assert user["password_enabled"] == "false"
 
 
 def test_account_summary_counts(iam, new_user, name):
@@ -106,7 +108,8 @@ def test_account_summary_counts(iam, new_user, name):
     after = iam.get_account_summary()["SummaryMap"]
     changed = {key: after[key] - before[key] for key in after if after[key] != before[key]}
     assert changed == {"Users": 1, "Policies": 1, "PolicyVersionsInUse": 2}
-    assert (after["VersionsPerPolicyQuota"], after["Roles"]) == (5, 0)
+    assert after["VersionsPerPolicyQuota"] == 5
+    assert after["Roles"] == 0
 
 
 def test_unsupported_resources_are_empty_lists_or_not_found(iam):

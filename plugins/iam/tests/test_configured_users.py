@@ -23,7 +23,8 @@ def test_get_user_returns_the_first_account_to_itself(iam, connect):
     """https://docs.aws.amazon.com/IAM/latest/APIReference/API_GetUser.html"""
     caller = connect("sts").get_caller_identity()
     user = iam.get_user()["User"]
-    assert (user["Arn"], user["UserId"]) == (caller["Arn"], caller["UserId"])
+    assert user["Arn"] == caller["Arn"]
+    assert user["UserId"] == caller["UserId"]
     assert [key["AccessKeyId"] for key in iam.list_access_keys()["AccessKeyMetadata"]] == [FIRST.access_key]
     assert user["Arn"] not in [listed["Arn"] for listed in iam.list_users()["Users"]]
 

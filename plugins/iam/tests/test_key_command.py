@@ -99,7 +99,8 @@ def test_secret_is_typed_without_echo(connect, name):
 )
 def test_refused_key_leaves_no_user(run, iam, name, options, stdin, cause):
     code, output, error = run("add", name, "--rights", "read-only,admin:lake/raw/", *options, stdin=stdin)
-    assert (code, output) == (2, "")
+    assert code == 2
+    assert output == ""
     assert cause in error
     assert "s3cr3t" not in error
     assert outcome(iam.get_user, UserName=name) == "404 NoSuchEntity"
@@ -107,7 +108,9 @@ def test_refused_key_leaves_no_user(run, iam, name, options, stdin, cause):
 
 def test_secret_after_the_name_is_refused_and_not_shown(run, name):
     code, _, error = run("add", name, "s3cr3t-one")
-    assert (code, "can see arguments" in error, "s3cr3t" in error) == (2, True, False)
+    assert code == 2
+    assert "can see arguments" in error
+    assert "s3cr3t" not in error
 
 
 def test_refusal_leaves_existing_users_unchanged(run, connect, name):
@@ -184,7 +187,8 @@ def test_key_has_only_its_rights_until_it_expires(run, connect, name, bucket):
     limits = listed(run, name)["key_limits"][pair.access_key]
     remaining = datetime.fromisoformat(limits["expires"]) - datetime.now(UTC)
     assert timedelta(hours=47) < remaining <= timedelta(hours=48)
-    assert (limits["expired"], limits["rights"]) == (False, [f"read-only:{bucket}/private/"])
+    assert limits["expired"] is False
+    assert limits["rights"] == [f"read-only:{bucket}/private/"]
     end = format_time(limits["expires"])
     shown = f"{pair.access_key} (expires {end}; limited to read-only:{bucket}/private/)"
     assert shown in run("list")[1]

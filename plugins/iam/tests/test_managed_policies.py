@@ -105,7 +105,8 @@ def test_sixth_policy_version_is_refused(iam, new_policy):
     iam.delete_policy_version(PolicyArn=arn, VersionId="v5")
     # Version numbers are never used again.
     made = iam.create_policy_version(**document, SetAsDefault=True)["PolicyVersion"]
-    assert (made["VersionId"], made["IsDefaultVersion"]) == ("v6", True)
+    assert made["VersionId"] == "v6"
+    assert made["IsDefaultVersion"] is True
     versions = iam.list_policy_versions(PolicyArn=arn)["Versions"]
     assert [(version["VersionId"], version["IsDefaultVersion"]) for version in versions] == [
         ("v6", True),
@@ -187,7 +188,8 @@ def test_entities_of_a_policy_are_filtered_by_usage(iam, new_user, new_policy, n
     assert holders(PolicyUsageFilter="PermissionsPolicy") == {name, first.user}
     assert holders(PolicyUsageFilter="PermissionsBoundary") == {second.user}
     shown = iam.get_policy(PolicyArn=arn)["Policy"]
-    assert (shown["AttachmentCount"], shown["PermissionsBoundaryUsageCount"]) == (2, 1)
+    assert shown["AttachmentCount"] == 2
+    assert shown["PermissionsBoundaryUsageCount"] == 1
 
 
 def test_policies_are_listed_by_scope_path_and_use(iam, new_user, new_policy, name):
@@ -242,7 +244,8 @@ def test_aws_managed_policy_gives_the_rights_that_it_has_on_aws(
             with refused("AccessDenied", 403):
                 call()
     shown = iam.get_policy(PolicyArn=MANAGED + known)["Policy"]
-    assert (shown["DefaultVersionId"], shown["Arn"]) == (version, MANAGED + known)
+    assert shown["DefaultVersionId"] == version
+    assert shown["Arn"] == MANAGED + known
     document = iam.get_policy_version(PolicyArn=MANAGED + known, VersionId=version)["PolicyVersion"]
     assert document["Document"]["Statement"][0]["Resource"] == "*"
 

@@ -67,7 +67,8 @@ def test_user_gets_its_own_session(run, connect, new_user, bucket, monkeypatch):
 )
 def test_invalid_session_is_refused(run, options, cause):
     code, output, error = run("session", *options)
-    assert (code, output) == (2, "")
+    assert code == 2
+    assert output == ""
     assert cause in error
 
 

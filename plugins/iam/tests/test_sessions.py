@@ -69,7 +69,9 @@ def test_caller_identity_is_the_session_of_the_reply(connect, new_user):
     ]
     for reply, id, arn in expected:
         identity = connect("sts", pair_of(reply)).get_caller_identity()
-        assert (identity["UserId"], identity["Arn"], identity["Account"]) == (id, arn, user["Account"])
+        assert identity["UserId"] == id
+        assert identity["Arn"] == arn
+        assert identity["Account"] == user["Account"]
     assert tuple(role["AssumedRoleUser"].values()) == expected[0][1:]
     assert tuple(federated["FederatedUser"].values()) == expected[2][1:]
 
@@ -114,7 +116,8 @@ def test_assume_role_needs_no_parameters(server, place):
 )
 def test_managed_policy_in_another_form_is_refused_and_not_ignored(server, name):
     reply = assume_role(server, **{name: "arn:aws:iam::aws:policy/read-only"})
-    assert (reply.status_code, "must be PolicyArns.member.1.arn" in reply.text) == (400, True)
+    assert reply.status_code == 400
+    assert "must be PolicyArns.member.1.arn" in reply.text
     assert assume_role(server, **{name: ""}).status_code == 200  # SDKs send this for an empty list
 
 
@@ -137,7 +140,8 @@ def test_session_signs_urls_and_forms(connect, new_session, bucket, version):
         posted = httpx.post(form["url"], data=form["fields"], files={"file": b"by form"}, trust_env=False)
         assert posted.status_code == (204 if written == 200 else 403)
         reply = httpx.get(s3.generate_presigned_url("get_object", at), trust_env=False)
-        assert (reply.status_code, reply.content == b"by form") == (read, read == 200)
+        assert reply.status_code == read
+        assert (reply.content == b"by form") == (read == 200)
 
 
 def test_largest_policy_fits_a_header_and_a_url(connect, s3, bucket):

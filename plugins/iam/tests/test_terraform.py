@@ -26,7 +26,8 @@ def test_aws_iam_user(iam, user, name):
     iam.untag_user(**user, TagKeys=["team"])
     iam.tag_user(**user, Tags=[{"Key": "a", "Value": "1"}, {"Key": "b", "Value": ""}])
     found = iam.get_user(**user)["User"]
-    assert (found["Path"], found["UserName"]) == ("/team/", f"{name}-2")
+    assert found["Path"] == "/team/"
+    assert found["UserName"] == f"{name}-2"
     assert (
         found["Tags"]
         == iam.list_user_tags(**user)["Tags"]
@@ -112,7 +113,8 @@ def test_aws_iam_policy_and_user_policy_attachment(iam, user, name):
         return found, iam.get_policy_version(**arn, VersionId=found["DefaultVersionId"])["PolicyVersion"]
 
     found, version = read()
-    assert (found["Description"], found["Tags"]) == ("readers", [{"Key": "team", "Value": "lake"}])
+    assert found["Description"] == "readers"
+    assert found["Tags"] == [{"Key": "team", "Value": "lake"}]
     assert version["Document"]["Statement"][0]["Resource"] == ["arn:aws:s3:::lake/*"]
     # Each update is a new version. The provider removes the oldest when there are five.
     for number in range(6):

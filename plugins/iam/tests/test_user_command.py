@@ -105,7 +105,8 @@ def test_key_is_replaced_by_another_one(run, connect, name):
 @pytest.mark.parametrize("rights", ["read-most", "read-only:", "read-only:Not a bucket"])
 def test_user_with_unknown_rights_is_not_created(run, iam, name, rights):
     code, output, error = run("add", name, "--rights", rights)
-    assert (code, output) == (2, "")
+    assert code == 2
+    assert output == ""
     assert error.startswith(f"bleepstore: --rights {rights}: expected one of read-only,")
     with refused("NoSuchEntity", 404):
         iam.get_user(UserName=name)

@@ -106,10 +106,8 @@ def test_get_caller_identity_returns_the_caller(connect, new_user):
     pair = new_user()
     assert root["Arn"] == f"arn:aws:iam::{root['Account']}:root"
     user = connect("sts", pair).get_caller_identity()
-    assert (user["Account"], user["Arn"]) == (
-        root["Account"],
-        f"arn:aws:iam::{root['Account']}:user/{pair.user}",
-    )
+    assert user["Account"] == root["Account"]
+    assert user["Arn"] == f"arn:aws:iam::{root['Account']}:user/{pair.user}"
 
 
 def test_users_are_listed_in_pages(iam, name):

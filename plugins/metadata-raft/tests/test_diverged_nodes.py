@@ -79,7 +79,8 @@ async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
     for store in one, two:
         await async_wait_for(lambda engine=store.engine: engine.recovery.reason)
         (problem,) = stop_problems(store.engine._writer, store.engine.recovery)
-        assert (problem.kind, "cluster restart-log" in problem.remedy) == ("metadata-diverged", True)
+        assert problem.kind == "metadata-diverged"
+        assert "cluster restart-log" in problem.remedy
         with pytest.raises(MetadataBusy, match="no majority agrees"):
             await store.make_bucket()
 
@@ -102,7 +103,8 @@ async def test_node_with_more_writes_than_a_new_log_keeps_its_database(
     async with writer.follower.paused():
         await writer.follower.replace_database(copy)
     (problem,) = stop_problems(writer, two.engine.recovery)
-    assert (problem.kind, "move metadata.db*" in problem.remedy) == ("metadata-diverged", True)
+    assert problem.kind == "metadata-diverged"
+    assert "move metadata.db*" in problem.remedy
     assert await two.find(bucket, "k") is not None
 
 

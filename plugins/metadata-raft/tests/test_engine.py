@@ -58,7 +58,8 @@ async def test_nodes_have_one_store_id_and_one_state(nodes: Any) -> None:
     found = await two.object(bucket, "k", data=True)
     assert found.data == b"bytes"
     measures = {one.name: one.value for one in await two.engine.measures()}
-    assert (measures["members"], measures["members_in_service"]) == (2, 2)
+    assert measures["members"] == 2
+    assert measures["members_in_service"] == 2
     assert [*two.engine.nodes.values()] == [True, True]
     await two.delete(bucket, "k")
     await one.engine.current()

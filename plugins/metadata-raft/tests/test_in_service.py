@@ -359,7 +359,8 @@ def test_second_disk_with_the_id_of_a_member_is_refused() -> None:
     assert comes(roster, 1, "a", "a:1", "one")
     assert not comes(roster, 2, "a", "b:1", "two")
     assert not roster.apply(3, {"kind": "beat", "node": "a", "disk": "two"})
-    assert (roster.members["a"].disk, roster.members["a"].beats) == ("one", [1])
+    assert roster.members["a"].disk == "one"
+    assert roster.members["a"].beats == [1]
     roster.apply(4, {"kind": "out", "node": "a", "disk": "one", "of": "a", "seen": 1})
     assert roster.apply(5, {"kind": "remove", "node": "b", "of": "a"})
     assert comes(roster, 6, "a", "b:1", "two")
@@ -371,7 +372,9 @@ def test_member_with_new_address_stays_the_same_member() -> None:
     for index, node in enumerate("ab", 1):
         comes(roster, index, node, f"{node}:1", node)
     assert comes(roster, 3, "a", "b:1", "a")  # a has got the old address of b
-    assert (roster.number, set(roster.members), roster.members["a"].address) == (2, {"a", "b"}, "b:1")
+    assert roster.number == 2
+    assert set(roster.members) == {"a", "b"}
+    assert roster.members["a"].address == "b:1"
 
 
 @pytest.mark.parametrize("has_joined_again", [False, True])

@@ -196,7 +196,8 @@ async def test_new_node_asks_again_for_a_copy_after_an_election(
 
     monkeypatch.setattr(Node, "_fetch", refuse_first)
     new = await nodes("new")
-    assert (len(refused), copying.count) == (1, 1)
+    assert len(refused) == 1
+    assert copying.count == 1
     assert await new.object(bucket, "9")
 
 

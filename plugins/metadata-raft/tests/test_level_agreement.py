@@ -93,7 +93,8 @@ async def test_version_is_restored_on_all_nodes_once_every_node_knows_the_comman
     await old.close()
     old = await nodes("old")
     restored = await old.apply(c.RestoreVersion, **restoring)
-    assert (restored.etag, restored.seq > change.latest) == (first.etag, True)
+    assert restored.etag == first.etag
+    assert restored.seq > change.latest
     for store in (new, old):
         await store.engine.current()
         assert (await store.object(bucket, "k", data=True)).data == b"first"

@@ -71,7 +71,8 @@ async def test_log_is_confirmed_only_after_most_keepers_have_passed(check: LogCh
     check.process_message("b", 1, has_passed=False)
     check.process_message("keeps no log", 3, has_passed=True)
     assert not await is_confirmed(check, log)
-    assert (check.has_passed, check.finding) == (True, "")
+    assert check.has_passed is True
+    assert check.finding == ""
     check.process_message("b", 1, has_passed=True)
     assert await is_confirmed(check, log)
 
@@ -184,6 +185,7 @@ async def test_log_is_checked_again_after_it_answered_no_proposal(
 
 
 async def test_short_log_of_a_leader_without_followers_is_no_finding(check: LogCheck, log: KeptLog) -> None:
-    log.entries, log.state = ENTRIES[:1], replace(log.state, keepers=("b",))
+    log.entries = ENTRIES[:1]
+    log.state = replace(log.state, keepers=("b",))
     assert not await is_confirmed(check, log)
     assert not check.finding

@@ -67,7 +67,8 @@ async def test_only_entries_from_before_a_successful_sync_are_durable(memory_log
     assert retention.durable == 0
     watch_syncs(monkeypatch, tmp_path, apply_during_sync)
     await retention.sync()
-    assert (retention.durable, replica.index) == (5, 6)
+    assert retention.durable == 5
+    assert replica.index == 6
 
 
 async def test_heartbeat_does_not_report_unsynced_entries_as_durable(nodes, tmp_path, monkeypatch):

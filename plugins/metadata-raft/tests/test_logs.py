@@ -186,7 +186,8 @@ async def test_reading_truncated_entries_raises_log_truncated(clients: list[Log]
         await one.propose(str(number), b"%d" % number)
     await one.truncate(6)
     status = await two.status()
-    assert (status.first, status.last) == (6, 10)
+    assert status.first == 6
+    assert status.last == 10
     assert status.size > 0
     assert [index for index, _ in await read(two, 5, 5)] == [6, 7, 8, 9, 10]
     with pytest.raises(LogTruncated):

@@ -102,7 +102,11 @@ async def test_proposer_that_restarts_without_inbox_gets_a_report(
     await one.send(encode(("one", "one", 0, True, wall_clock(), "", True, *last_fields)))
     await two.apply(5, "next run")
     node, disk, applied, _, _, fault, has_passed, *_ = two.sent[-1]
-    assert (node, disk, applied, fault, has_passed) == ("two", "two", 5, "", True)
+    assert node == "two"
+    assert disk == "two"
+    assert applied == 5
+    assert fault == ""
+    assert has_passed is True
 
 
 @pytest.mark.parametrize("condition", ["has_passed", "is_witness"])

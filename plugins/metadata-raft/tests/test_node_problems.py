@@ -47,7 +47,8 @@ async def test_other_nodes_return_problems_and_only_a_node_without_answer_is_sil
         first, second, third = await others.statuses()
         assert first == NodeStatus(node="new", problems=[replace(LOSS, since=1)], disk_bytes=7)
         assert second == NodeStatus(node="old")
-        assert (third.answers, [problem.id for problem in third.problems]) == (False, ["node-silent:stopped"])
+        assert third.answers is False
+        assert [problem.id for problem in third.problems] == ["node-silent:stopped"]
         assert await others.acknowledge("all") == ["lost:it"]
         assert not problems.recorded()
         client.close()
@@ -128,11 +129,11 @@ def test_cluster_status_shows_problems_of_all_nodes_until_they_are_fixed(tmp_pat
         recorded = Problems(second.directory / "data")
         recorded.record(LOSS)
         code, text = cluster(first, "status")
-        assert (code, f"critical: lost:it on {node_id(second)}\n  Lost.\n  Accept.\n" in text) == (1, True), (
-            text
-        )
+        assert code == 1, text
+        assert f"critical: lost:it on {node_id(second)}\n  Lost.\n  Accept.\n" in text, text
         listed = wait_for_kind(third, "lost")
-        assert (listed["id"], listed["node"]) == ("lost:it", node_id(second))
+        assert listed["id"] == "lost:it"
+        assert listed["node"] == node_id(second)
         recorded.acknowledge("all")
 
         third.clock.write_text("10")

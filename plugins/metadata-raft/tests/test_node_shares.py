@@ -84,7 +84,9 @@ def test_silent_nodes_with_all_copies_of_some_files_are_critical(sites):
     ((reporter, problem),) = with_silent("ab", sites=sites)
     placement = Placement("abcde", 2, (), sites)
     share = len(set(placement.slices("a")) & set(placement.slices("b"))) / 256
-    assert (reporter, problem.id, problem.severity) == ("c", "files-unreachable", "critical")
+    assert reporter == "c"
+    assert problem.id == "files-unreachable"
+    assert problem.severity == "critical"
     assert "Nodes a, b do not answer" in problem.text
     assert f"about {share:.1%} of the files" in problem.text
 

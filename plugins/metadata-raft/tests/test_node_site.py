@@ -35,7 +35,8 @@ def test_roster_ignores_sites_below_their_level():
     roster = Roster()
     roster.apply(1, note("in"))
     roster.apply(2, note("beat"))
-    assert (roster.sites, roster.number) == ({}, 1)
+    assert roster.sites == {}
+    assert roster.number == 1
 
 
 def test_only_a_changed_site_changes_the_number_and_a_dump_keeps_it():
@@ -45,9 +46,11 @@ def test_only_a_changed_site_changes_the_number_and_a_dump_keeps_it():
     roster.apply(2, note("beat"), has_sites=True)
     roster.apply(3, note("beat", Site(), disk="another"), has_sites=True)
     loaded.load(json.loads(json.dumps(roster.dump())))
-    assert (loaded.sites, loaded.number) == ({"a": SITE}, 1)
+    assert loaded.sites == {"a": SITE}
+    assert loaded.number == 1
     loaded.apply(4, note("beat", Site()), has_sites=True)
-    assert (loaded.sites, loaded.number) == ({}, 4)
+    assert loaded.sites == {}
+    assert loaded.number == 4
 
 
 def test_site_survives_a_new_log_and_is_removed_with_its_member():

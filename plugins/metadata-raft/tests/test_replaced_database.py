@@ -96,4 +96,6 @@ def test_new_node_takes_the_store_id_of_a_copy_and_keeps_its_own_name(open_repli
         replica.replace(tmp_path / "copy")
         restarted = Replica(connection, lambda *_: None, name="unused", run="second")
     for node in (replica, restarted):
-        assert (node.joined, node.store_id, node.name) == (True, "store", "new")
+        assert node.joined is True
+        assert node.store_id == "store"
+        assert node.name == "new"

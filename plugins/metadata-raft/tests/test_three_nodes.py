@@ -168,7 +168,8 @@ def test_node_without_contact_returns_its_objects_and_never_404(
         assert wire.ask("GET", "/bucket/known", b"").body == content["known"]
         for path in "/bucket/unknown", "/unknown/key", "/bucket/known?uploadId=unknown", "/bucket":
             reply = wire.ask("GET", path, b"")
-            assert (reply.status, reply.headers["retry-after"]) == (503, "1"), path
+            assert reply.status == 503, path
+            assert reply.headers["retry-after"] == "1", path
     finally:
         for node in others:
             node.signal(SIGCONT)

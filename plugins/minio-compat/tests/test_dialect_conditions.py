@@ -125,7 +125,8 @@ def test_question_mark_matches_one_byte():
     resources = compiled(Resource="arn:aws:s3:::b/ä??${?}").resources
     assert [resources.has(f"arn:aws:s3:::b/ä{end}") for end in ("ö?", "ab?", "öb?", "öx")] == [1, 1, 0, 0]
     (condition,) = compiled(Condition={"StringLike": {"s3:prefix": "?"}}).conditions
-    assert (condition.matches("a"), condition.matches("ä")) == (True, False)
+    assert condition.matches("a") is True
+    assert condition.matches("ä") is False
 
 
 def test_tag_keys_need_no_set_operator_and_no_condition_is_lost():

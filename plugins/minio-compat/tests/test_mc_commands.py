@@ -42,7 +42,9 @@ def own_folders(tmp_path, monkeypatch):
 def test_unknown_command_or_option_is_refused_by_name(capsys, command, message):
     assert main(command.split()) == 1
     output, errors = capsys.readouterr()
-    assert (output, message in errors, "a-secret" in errors) == ("", True, False), errors
+    assert output == "", errors
+    assert message in errors, errors
+    assert "a-secret" not in errors, errors
 
 
 def test_options_that_change_no_result_are_named_and_ignored(capsys):
@@ -71,7 +73,10 @@ def test_damaged_configuration_is_named(tmp_path, capsys, content):
 def test_variable_has_keys_and_token_without_encoding(monkeypatch):
     monkeypatch.setenv("MC_HOST_s3", "http://team:a@b/c%41:token@s3.test:1")
     url, access_key, secret_key, token = Aliases({}).get("s3")
-    assert (url, access_key, secret_key.reveal(), token.reveal()) == (URL, "team", "a@b/c%41", "token")
+    assert url == URL
+    assert access_key == "team"
+    assert secret_key.reveal() == "a@b/c%41"
+    assert token.reveal() == "token"
 
 
 @pytest.mark.parametrize(

@@ -69,6 +69,9 @@ def test_other_statements_are_not_reported(document):
 def test_policy_with_other_conditions_is_imported_only_with_the_dialect():
     document = json.dumps(condition("Allow", "IpAddress", "aws:SourceIp", "10.0.0.0/8")).encode()
     translated, (difference,) = translate_policy(document, has_dialect=False)
-    assert (translated, "aws:SourceIp" in difference, "server.dialect" in difference) == (None, True, True)
+    assert translated is None
+    assert "aws:SourceIp" in difference
+    assert "server.dialect" in difference
     translated, differences = translate_policy(document, has_dialect=True)
-    assert (b"10.0.0.0/8" in translated, differences) == (True, [])
+    assert b"10.0.0.0/8" in translated
+    assert differences == []

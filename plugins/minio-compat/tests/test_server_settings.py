@@ -58,7 +58,9 @@ def settings_of(arguments: str = "data", **environ: str) -> Settings:
 )
 def test_options_are_read_in_all_forms_and_positions(arguments: str) -> None:
     settings = settings_of(arguments, **ROOT)
-    assert (settings.server.host, settings.server.port, settings.console.address) == ("", 9002, ":9003")
+    assert settings.server.host == ""
+    assert settings.server.port == 9002
+    assert settings.console.address == ":9003"
     assert settings.sections["metadata.sqlite"].path == Path("data/metadata.db")
 
 
@@ -101,7 +103,8 @@ def test_invalid_command_line_is_refused(arguments: str, message: str) -> None:
 )
 def test_keys_have_the_priority_of_minio(environ: dict[str, str], access_key: str) -> None:
     auth = settings_of(**environ).auth
-    assert (auth.access_key, auth.secret_key.reveal()) == (access_key, f"{access_key}-secret")
+    assert auth.access_key == access_key
+    assert auth.secret_key.reveal() == f"{access_key}-secret"
 
 
 def test_secrets_of_minios_image_apply_only_as_a_pair() -> None:
@@ -133,16 +136,20 @@ def test_environment_file_has_priority_over_the_environment() -> None:
         "minio.env", "# keys\nexport MINIO_ROOT_USER=\"a=b\"\n\nMINIO_VOLUMES='other'\nMINIO_DOMAIN=s3.test\n"
     )
     settings = settings_of(**ROOT, MINIO_CONFIG_ENV_FILE="minio.env")
-    assert (settings.auth.access_key, settings.server.domains) == ("a=b", ("s3.test", "localhost"))
+    assert settings.auth.access_key == "a=b"
+    assert settings.server.domains == ("s3.test", "localhost")
     assert settings.sections["metadata.sqlite"].path == Path("other/metadata.db")
 
 
 def test_command_line_overrides_variables_and_file_which_override_minios_variables() -> None:
     server = settings_of(**ROOT, MINIO_ADDRESS="[::1]:1").server
-    assert (server.host, server.port, server.cors_origins) == ("::1", 1, ("*",))
+    assert server.host == "::1"
+    assert server.port == 1
+    assert server.cors_origins == ("*",)
     write("bleepstore.yaml", "server: {port: 2, cors_origins: []}\nauth: {key_file: own.key}")
     settings = settings_of()
-    assert (settings.server.port, settings.server.cors_origins) == (2, ())
+    assert settings.server.port == 2
+    assert settings.server.cors_origins == ()
     assert settings.auth.key_file == Path.cwd() / "own.key"
     assert settings_of(BLEEPSTORE_SERVER_PORT="3").server.port == 3
     assert settings_of("data --address :4").server.port == 4
@@ -223,7 +230,8 @@ BITNAMI = {"MINIO_API_PORT_NUMBER": "9002", "MINIO_CONSOLE_PORT_NUMBER": "9003"}
 
 def test_ports_of_bitnami_apply_only_in_its_place() -> None:
     settings = settings_of("data --bitnami", **ROOT, **BITNAMI)
-    assert (settings.server.port, settings.console.address) == (9002, ":9003")
+    assert settings.server.port == 9002
+    assert settings.console.address == ":9003"
     assert settings_of().server.port == 9000
 
 
@@ -268,7 +276,8 @@ def test_files_as_windows_saves_them_are_read(encoding: str) -> None:
     Path("minio.env").write_bytes(f"{mark}# Schlüssel\r\nMINIO_ROOT_USER=admin\r\n".encode(encoding))
     Path("password").write_bytes(f"{mark}long-secret\r\n".encode(encoding))
     auth = settings_of(MINIO_CONFIG_ENV_FILE="minio.env", MINIO_ROOT_PASSWORD_FILE="password").auth
-    assert (auth.access_key, auth.secret_key.reveal()) == ("admin", "long-secret")
+    assert auth.access_key == "admin"
+    assert auth.secret_key.reveal() == "long-secret"
 
 
 @pytest.mark.parametrize(

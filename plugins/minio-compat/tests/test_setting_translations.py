@@ -68,4 +68,5 @@ def test_malformed_document_is_left_to_the_store(setting, document):
 )
 def test_limits_and_targets_that_no_request_can_set_are_named(tmp_path, fields, max_bytes, omitted):
     bucket = bucket_with(tmp_path, **fields)
-    assert (bucket.max_bytes, list(bucket.omitted)) == (max_bytes, omitted)
+    assert bucket.max_bytes == max_bytes
+    assert list(bucket.omitted) == omitted

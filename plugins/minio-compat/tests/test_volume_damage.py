@@ -204,7 +204,8 @@ def test_large_file_that_is_no_xl_meta_is_not_read(root, start):
         (_, peak) = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert (detail.startswith("xl.meta"), peak < 8 * MIB) == (True, True)
+    assert detail.startswith("xl.meta")
+    assert peak < 8 * MIB
 
 
 def test_large_xl_meta_is_read(root):

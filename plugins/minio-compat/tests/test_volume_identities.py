@@ -30,8 +30,10 @@ def test_reader_returns_keys_groups_and_the_policy_in_the_token(volumes, release
     assert [name for name, key in (users | accounts).items() if not key.is_enabled] == ["off", "ann-off"]
     assert [name for name, key in (users | accounts).items() if key.expires] == ["ann-until"]
     assert not any(key.problem for key in accounts.values())
-    assert (accounts["ann-all"].name, accounts["ann-all"].description) == ("backup", "the nightly backup")
-    assert (accounts["ann-all"].policy, accounts["root-all"].parent) == ({}, "minioadmin")
+    assert accounts["ann-all"].name == "backup"
+    assert accounts["ann-all"].description == "the nightly backup"
+    assert accounts["ann-all"].policy == {}
+    assert accounts["root-all"].parent == "minioadmin"
     assert accounts["ann-edited"].policy == accounts["ann-public"].policy == policies["public"]
     assert files.groups() == {"paused": Group(False, ["idle"]), "staff": Group(True, ["bob"])}
     assert files.attached("user", "ann") == ["home", "private", "public"]

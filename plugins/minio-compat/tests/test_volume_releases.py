@@ -41,7 +41,8 @@ def assert_same(volume, version, answer):
         return
     headers = answer["headers"]
     assert hashlib.sha256(b"".join(volume.read(version))).hexdigest() == answer["sha256"]
-    assert (f'"{version.etag}"', str(version.size)) == (headers["etag"], headers["content-length"])
+    assert f'"{version.etag}"' == headers["etag"]
+    assert str(version.size) == headers["content-length"]
     assert version.headers == {name: headers[name] for name in HEADERS if name in headers}
     metadata = {name.removeprefix("x-amz-meta-"): headers[name] for name in headers if "-meta-" in name}
     assert version.metadata == metadata
@@ -146,7 +147,8 @@ def test_buckets_have_their_settings(volume):
     buckets = {name: volume.bucket(name) for name in volume.bucket_names()}
     assert " ".join(buckets) == "from-mkdir locked plain replicated settings tiered unreadable versioned"
     assert not any(bucket.problem for bucket in buckets.values())
-    assert (buckets["from-mkdir"].created, buckets["plain"].settings) == (None, {})
+    assert buckets["from-mkdir"].created is None
+    assert buckets["plain"].settings == {}
     age = only_version(volume, "plain", "empty").modified - buckets["plain"].created
     assert timedelta(0) < age < timedelta(minutes=1)
     expected = {

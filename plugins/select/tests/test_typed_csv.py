@@ -33,7 +33,8 @@ def test_name_with_space_in_header_fails_with_a_query_that_works():
 def test_number_with_comma_fails_with_the_cause(value, expression):
     with pytest.raises(QueryError) as error:
         run(f'price\n"{value}"\n'.encode(), f"SELECT {expression} FROM S3Object", HEADER)
-    assert (error.value.code, "decimal comma" in error.value.message) == ("CastFailed", True)
+    assert error.value.code == "CastFailed"
+    assert "decimal comma" in error.value.message
 
 
 @pytest.mark.parametrize(

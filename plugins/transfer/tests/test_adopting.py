@@ -26,15 +26,21 @@ def test_import_writes_rows_with_all_properties_of_upstream(cloud, upstream):
     upstream.put("photos", "empty", b"")
     upstream.put("music", "song", b"la")
     ran = cloud.run("import")
-    assert (ran.code, ran.out, ran.err) == (0, "3 objects, 3 imported: clean\n", "")
+    assert ran.code == 0
+    assert ran.out == "3 objects, 3 imported: clean\n"
+    assert ran.err == ""
     row = cloud.row("photos", "a/b c")
-    assert (row.size, row.etag, row.token) == (5, hashlib.md5(b"bytes").hexdigest(), held.token)
-    assert (row.modified, row.blob) == (held.modified, "photos/a/b c")
+    assert row.size == 5
+    assert row.etag == hashlib.md5(b"bytes").hexdigest()
+    assert row.token == held.token
+    assert row.modified == held.modified
+    assert row.blob == "photos/a/b c"
     assert dict(row.properties.attributes.headers) == HEADERS
     assert dict(row.properties.attributes.metadata) == {"who": "me"}
     owner = cloud.do(lambda services: services.metadata.bucket("photos"))
     assert row.properties.owner == owner.owner
-    assert (cloud.data("photos", "empty"), cloud.data("music", "song")) == (b"", b"la")
+    assert cloud.data("photos", "empty") == b""
+    assert cloud.data("music", "song") == b"la"
     assert calls(upstream, "write", "publish", "delete") == []
 
 
@@ -81,7 +87,9 @@ def test_interrupted_import_continues_with_missing_objects(cloud, upstream):
 def test_dry_run_changes_nothing(cloud, upstream):
     upstream.put("photos", "a", b"x")
     ran = cloud.run("import", "--dry-run")
-    assert (ran.code, "there is no store" in ran.err, cloud.folder.exists()) == (2, True, False)
+    assert ran.code == 2
+    assert "there is no store" in ran.err
+    assert not cloud.folder.exists()
     cloud.run("import", "--bucket", "photos")
     upstream.put("music", "song", b"x")
     assert sorted(cloud.run("import", "--dry-run").out.removesuffix(": clean\n").split(", ")) == [
@@ -91,7 +99,8 @@ def test_dry_run_changes_nothing(cloud, upstream):
     ]
     assert cloud.do(lambda services: services.metadata.bucket("music")) is None
     ran = cloud.run("import", "--dry-run", "--claim")
-    assert (ran.code, "cannot be used together" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert "cannot be used together" in ran.err
 
 
 def test_import_is_limited_to_the_buckets_and_prefix_named(cloud, upstream):
@@ -99,9 +108,11 @@ def test_import_is_limited_to_the_buckets_and_prefix_named(cloud, upstream):
         for key in ("a/1", "b/1"):
             upstream.put(bucket, key, b"x")
     assert cloud.run("import", "--bucket", "photos", "--prefix", "a/").code == 0
-    assert (cloud.keys("photos"), cloud.keys("music")) == (["a/1"], [])
+    assert cloud.keys("photos") == ["a/1"]
+    assert cloud.keys("music") == []
     ran = cloud.run("import", "--bucket", "films")
-    assert (ran.code, ran.lines[0]) == (1, "missing films: neither the store nor the cloud has this bucket")
+    assert ran.code == 1
+    assert ran.lines[0] == "missing films: neither the store nor the cloud has this bucket"
 
 
 def test_invalid_buckets_and_keys_are_reported_and_skipped(cloud, upstream):
@@ -128,7 +139,8 @@ def test_existing_row_is_kept_without_overwrite(cloud, upstream):
     cloud.run("import")
     upstream.put("photos", "a", b"newer")
     ran = cloud.run("import")
-    assert (ran.code, ran.lines[0].split(":")[0]) == (1, "changed photos/a")
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == "changed photos/a"
     assert cloud.row("photos", "a").size == 3
     assert cloud.run("import", "--overwrite").out == "1 object, 1 imported: clean\n"
     assert cloud.data("photos", "a") == b"newer"
@@ -189,10 +201,8 @@ def test_local_disk_cannot_be_adopted_or_claimed(make_place):
     place = make_place("disk", backend="local")
     assert "without a SOURCE" in place.run("import").err
     ran = place.run("import", "--claim")
-    assert (ran.code, ran.err) == (
-        2,
-        "bleepstore: --claim is only for gateways, and this storage backend is not one\n",
-    )
+    assert ran.code == 2
+    assert ran.err == "bleepstore: --claim is only for gateways, and this storage backend is not one\n"
 
 
 @pytest.mark.parametrize("bucket", ["photos", "music", "Not_a_bucket"])

@@ -76,22 +76,21 @@ def documents(place, name):
 def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, bucket):
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     ran = run()
-    assert (ran.code, ran.out.splitlines()) == (
-        0,
-        [
-            f"not copied {bucket}: older versions: --replica imports them",
-            f"not copied {bucket}: versioning, CORS, lifecycle, policy: --settings copies them",
-            f"not copied {bucket}: ACL: set them again using this server's accounts and targets",
-            "1 object, 0.0 MiB read, 1 imported: 6 not copied",
-        ],
-    )
+    assert ran.code == 0
+    assert ran.out.splitlines() == [
+        f"not copied {bucket}: older versions: --replica imports them",
+        f"not copied {bucket}: versioning, CORS, lifecycle, policy: --settings copies them",
+        f"not copied {bucket}: ACL: set them again using this server's accounts and targets",
+        "1 object, 0.0 MiB read, 1 imported: 6 not copied",
+    ]
     assert documents(place, bucket) == {}
 
 
 @pytest.mark.full
 def test_settings_are_copied_once_and_the_policy_gets_the_new_name(run, place):
     ran = run("--settings", "--replica", "--into", "renamed")
-    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 object, 0.0 MiB read, 1 imported, 3 set: clean")
+    assert ran.code == 0
+    assert ran.out.splitlines()[-1] == "1 object, 0.0 MiB read, 1 imported, 3 set: clean"
     stored = documents(place, "renamed")
     assert json.loads(stored["policy"]) == json.loads(policy("renamed"))
     assert stored["versioning"] == b"Enabled"
@@ -156,10 +155,8 @@ def test_settings_that_the_keys_may_not_read_are_named(run, s3, bucket):
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
     assert f"not copied {bucket}: CORS: cannot tell whether they are set" in run().out
     ran = run("--settings")
-    assert (
-        ran.code,
-        f"unreadable {bucket}: CORS: the credentials are not allowed to read them" in ran.out,
-    ) == (1, True)
+    assert ran.code == 1
+    assert f"unreadable {bucket}: CORS: the credentials are not allowed to read them" in ran.out
 
 
 @pytest.mark.full
@@ -169,12 +166,14 @@ def test_keys_without_the_right_for_the_default_class_still_import(run, s3, buck
     denial = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": resource}
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
     ran = run("--settings")
-    assert (ran.code, f"not copied {bucket}: default storage class: cannot tell" in ran.out) == (0, True)
+    assert ran.code == 0
+    assert f"not copied {bucket}: default storage class: cannot tell" in ran.out
 
 
 def test_dry_run_needs_no_store_and_creates_none(run, place, bucket):
     ran = run("--dry-run", "--settings", "--replica")
-    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 object, 3 to set, 1 to import: clean")
+    assert ran.code == 0
+    assert ran.out.splitlines()[-1] == "1 object, 3 to set, 1 to import: clean"
     assert "has no store yet" in ran.err
     assert not place.folder.exists()
 
@@ -182,7 +181,8 @@ def test_dry_run_needs_no_store_and_creates_none(run, place, bucket):
 @pytest.mark.parametrize("source", ["s3://photos/prefix", "."])
 def test_settings_need_whole_buckets_of_a_server(place, source):
     ran = place.run("import", source, "--settings")
-    assert (ran.code, "--settings needs whole buckets" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert "--settings needs whole buckets" in ran.err
 
 
 @pytest.mark.parametrize("document", [b"", b"<ListBucketResult><Name>a</Name></ListBucketResult>", b"<html"])

@@ -85,11 +85,13 @@ def there(s3) -> Any:
 
 def test_imported_objects_keep_all_their_properties(place, there, url):
     ran = place.run("import", "s3://photos", "--endpoint", url, "--verify")
-    assert (ran.code, ran.err) == (0, "")
+    assert ran.code == 0
+    assert ran.err == ""
     assert place.keys("photos") == ["a/empty", "a/\u00e9 ~", "big"]
     row = place.row("photos", "a/\u00e9 ~")
     assert dict(row.properties.attributes.headers) == {"content-type": "text/x", "cache-control": "no-store"}
-    assert (dict(row.properties.attributes.metadata), row.properties.tags) == ({"who": "me"}, b"k=v%20w")
+    assert dict(row.properties.attributes.metadata) == {"who": "me"}
+    assert row.properties.tags == b"k=v%20w"
     assert row.etag == hashlib.md5(b"bytes").hexdigest()
     found = there.head_object(Bucket="photos", Key="a/\u00e9 ~")
     assert row.modified // 1000 == found["LastModified"].timestamp()
@@ -102,7 +104,8 @@ def test_imported_objects_keep_all_their_properties(place, there, url):
 
 def test_second_import_asks_for_no_object_again(place, there, url, monkeypatch):
     place.run("import", "s3://", "--endpoint", url)
-    assert (place.keys("photos"), place.keys("music")) == (["a/empty", "a/\u00e9 ~", "big"], ["song"])
+    assert place.keys("photos") == ["a/empty", "a/\u00e9 ~", "big"]
+    assert place.keys("music") == ["song"]
     there.put_object(Bucket="music", Key="new", Body=b"new")
     from bleepstore_transfer.endpoint_source import EndpointSource
 
@@ -139,7 +142,8 @@ def test_object_removed_during_the_run_is_reported(place, there, url, monkeypatc
 
     monkeypatch.setattr(EndpointSource, "open", gone)
     ran = place.run("import", "s3://music", "--endpoint", url)
-    assert (ran.code, ran.lines[0].split(":")[0]) == (1, "unreadable music/song")
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == "unreadable music/song"
     assert place.keys("music") == []
 
 
@@ -169,7 +173,8 @@ def test_interrupted_download_is_resumed(place, there, url, monkeypatch, breaks)
         assert ran.code == 0
         assert place.data("photos", "big") == BIG
     else:
-        assert (ran.code, ran.lines[0]) == (1, "unreadable photos/big: the connection was reset")
+        assert ran.code == 1
+        assert ran.lines[0] == "unreadable photos/big: the connection was reset"
         assert place.keys("photos") == []
 
 
@@ -213,7 +218,8 @@ def test_endpoint_that_is_down_ends_the_run(make_place, s3, url, monkeypatch):
         make_place("other", backend="local").run("import", "s3://photos", "--endpoint", url),
         place.run("export", "s3://photos", "--endpoint", url),
     ):
-        assert (run.code, run.err) == (2, "bleepstore: nobody answers\n")
+        assert run.code == 2
+        assert run.err == "bleepstore: nobody answers\n"
         assert 16 <= int(run.lines[-1].partition(" ")[0]) < 40
 
 
@@ -226,7 +232,9 @@ def test_inaccessible_bucket_ends_the_run_with_one_error(filled, s3, url, monkey
         ("import", "s3://"),
     ):
         ran = filled.run(*arguments, "--endpoint", url)
-        assert (ran.code, ran.out, ran.err.count("\n")) == (2, "", 1)
+        assert ran.code == 2
+        assert ran.out == ""
+        assert ran.err.count("\n") == 1
         assert "403" in ran.err or "SignatureDoesNotMatch" in ran.err
 
 
@@ -291,9 +299,12 @@ def filled(place, there, url, make_place):
 
 def test_exported_objects_keep_all_their_properties(filled, s3, url):
     ran = filled.run("export", "s3://", "--endpoint", url, "--verify")
-    assert (ran.code, ran.err) == (0, "")
+    assert ran.code == 0
+    assert ran.err == ""
     got = s3.get_object(Bucket="photos", Key="a/\u00e9 ~")
-    assert (got["Body"].read(), got["ContentType"], got["CacheControl"]) == (b"bytes", "text/x", "no-store")
+    assert got["Body"].read() == b"bytes"
+    assert got["ContentType"] == "text/x"
+    assert got["CacheControl"] == "no-store"
     assert got["Metadata"] == {"who": "me"}
     tags = s3.get_object_tagging(Bucket="photos", Key="a/\u00e9 ~")["TagSet"]
     assert tags == [{"Key": "k", "Value": "v w"}]
@@ -304,7 +315,8 @@ def test_exported_objects_keep_all_their_properties(filled, s3, url):
 
 def test_export_below_a_prefix_needs_one_bucket(filled, s3, url):
     ran = filled.run("export", "s3://all/of it/", "--endpoint", url)
-    assert (ran.code, "is for one bucket" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert "is for one bucket" in ran.err
     assert filled.run("export", "s3://all/of it/", "--endpoint", url, "--bucket", "music").code == 0
     assert [e["Key"] for e in s3.list_objects_v2(Bucket="all")["Contents"]] == ["of it/song"]
 
@@ -336,7 +348,8 @@ def test_etag_of_an_object_encrypted_by_kms_is_no_digest(filled, url):
 def test_upload_that_fails_leaves_nothing_there(filled, s3, url, monkeypatch):
     monkeypatch.setattr(endpoint_target, "PART", 1024 * 1024)  # S3 refuses such small parts at the end
     ran = filled.run("export", "s3://", "--endpoint", url, "--bucket", "photos")
-    assert (ran.code, ran.lines[0].split(":")[0]) == (1, "unwritable photos/big")
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == "unwritable photos/big"
     assert "EntityTooSmall" in ran.lines[0]
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="photos")
 

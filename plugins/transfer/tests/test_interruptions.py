@@ -79,7 +79,8 @@ def test_import_interrupted_many_times_completes(make_place, tree, number):
             there = {f"photos/{key}": data for key, (_, data) in place.contents("photos").items()}
             assert there.items() <= files(tree).items()  # no file is incomplete
     code, out, err = command("import", place.folder, tree, "--verify")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert f"{FILES} objects" in out
     assert "here already" in out
     assert {f"photos/{key}": data for key, (_, data) in place.contents("photos").items()} == files(tree)
@@ -103,7 +104,8 @@ def test_export_interrupted_many_times_completes(make_place, tree, tmp_path, num
         whole = {name: data for name, data in files(out).items() if "/" in name}
         assert whole.items() <= files(tree).items()
     code, said, err = command("export", place.folder, out, "--verify")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert "there already" in said
     assert files(out).keys() == {*files(tree), INDEX}
     assert {name: data for name, data in files(out).items() if name != INDEX} == files(tree)
@@ -131,14 +133,16 @@ def test_two_exports_into_one_tree_do_not_disturb_each_other(make_place, tree, t
     with (out / INDEX).open("a") as index:
         fcntl.flock(index, fcntl.LOCK_EX)
         ran = place.run("export", out)
-    assert (ran.code, ran.err) == (2, f"bleepstore: {out}: another export is writing to this directory\n")
+    assert ran.code == 2
+    assert ran.err == f"bleepstore: {out}: another export is writing to this directory\n"
 
 
 @pytest.mark.full
 def test_rescan_refuses_the_store_of_a_running_server(launch):
     server = launch("data").ready()
     code, out, err = command("rescan", server.folder / "data")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert err.count("\n") == 1
     assert "is already in use by another BleepStore server" in err
 

@@ -37,7 +37,9 @@ def test_import_refuses_a_volume_before_it_creates_a_store(place, tmp_path, case
     if case.startswith("copy"):
         shutil.rmtree(volume / ".minio.sys")
     ran = place.run("import", *((volume / "photos", "--into", "photos") if case == "bucket" else (volume,)))
-    assert (ran.code, COMMAND in ran.err, place.folder.exists()) == (2, True, False)
+    assert ran.code == 2
+    assert COMMAND in ran.err
+    assert not place.folder.exists()
 
 
 @pytest.mark.parametrize("name", [".minio.sys/format.json", "metadata.db"])
@@ -46,7 +48,8 @@ def test_import_does_not_wait_for_a_fifo_in_a_volume(place, tmp_path, name):
     (volume / name).unlink(missing_ok=True)
     os.mkfifo(volume / name)
     ran = place.run("import", volume)
-    assert (ran.code, str(volume) in ran.err) == (2, True)
+    assert ran.code == 2
+    assert str(volume) in ran.err
 
 
 def test_deeply_nested_format_json_is_not_that_of_plain_files(tmp_path):
@@ -65,7 +68,8 @@ def test_import_refuses_an_index_with_a_huge_line(place, tmp_path):
     write(volume / INDEX, b"[" * 100_000 + b"\n")
     os.truncate(volume / INDEX, 1 << 26)
     ran = place.run("import", volume)
-    assert (ran.code, f"{volume / INDEX}: has a line of more than" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert f"{volume / INDEX}: has a line of more than" in ran.err
 
 
 def test_export_refuses_an_index_that_is_a_link(place, tmp_path):
@@ -73,7 +77,8 @@ def test_export_refuses_an_index_that_is_a_link(place, tmp_path):
     (tmp_path / "export").mkdir()
     (tmp_path / "export" / INDEX).symlink_to(tmp_path / "outside")
     ran = place.run("export", tmp_path / "export")
-    assert (ran.code, f"{INDEX}: is not a regular file" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert f"{INDEX}: is not a regular file" in ran.err
     assert not (tmp_path / "outside").exists()
 
 
@@ -81,7 +86,8 @@ def test_import_skips_the_objects_of_a_volume_among_other_files(place, tmp_path)
     make_volume(tmp_path / "tree/backups/minio")
     write(tmp_path / "tree/backups/notes/xl.meta", b"only the name")
     ran = place.run("import", tmp_path / "tree")
-    assert (ran.code, ran.out.count("only MinIO can read this folder")) == (1, 2)
+    assert ran.code == 1
+    assert ran.out.count("only MinIO can read this folder") == 2
     assert place.keys("backups") == ["notes/xl.meta"]
 
 
@@ -90,7 +96,9 @@ def test_import_of_the_folder_above_a_volume_names_the_volume(place, tmp_path, f
     volume = make_volume(tmp_path / "mount/data", format)
     (tmp_path / "mount/lost+found").mkdir()
     ran = place.run("import", volume.parent)
-    assert (ran.code, f" {volume}`" in ran.err, place.folder.exists()) == (2, True, False)
+    assert ran.code == 2
+    assert f" {volume}`" in ran.err
+    assert not place.folder.exists()
 
 
 def test_older_volume_of_plain_files_is_imported(place, tmp_path):

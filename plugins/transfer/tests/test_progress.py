@@ -63,7 +63,9 @@ def test_transfer_shows_progress_on_terminals_only(cloud, upstream, monkeypatch)
     shown = cloud.run("import", terminal=True).err
     assert "of 300" in shown
     ran = cloud.run("import")
-    assert (ran.err, "\x1b" in ran.out, "\r" in ran.out) == ("", False, False)
+    assert ran.err == ""
+    assert "\x1b" not in ran.out
+    assert "\r" not in ran.out
 
 
 def test_line_is_no_longer_than_the_terminal_is_wide(monkeypatch):

@@ -44,7 +44,8 @@ def test_deletion_at_the_source_changes_neither_identity_nor_order():
     items = [item(name, 5) for name in "abc"]
     steps = plan(items, NO_HISTORY, {})
     kept, added = plan([items[2], item("d", 5)], imported(steps), {})
-    assert (kept.kind, kept.existing) == (HERE, steps[2].replica.version)
+    assert kept.kind == HERE
+    assert kept.existing == steps[2].replica.version
     assert added.replica.version > kept.existing
 
 
@@ -105,7 +106,8 @@ def test_listing_keeps_the_order_of_one_millisecond_across_pages(monkeypatch):
 )
 def test_unusable_arguments_are_refused(cloud, arguments, message):
     ran = cloud.run("import", *arguments, "--replica", "--endpoint", "http://127.0.0.1:0")
-    assert (ran.code, message in ran.err) == (2, True), ran.err
+    assert ran.code == 2, ran.err
+    assert message in ran.err, ran.err
 
 
 @pytest.mark.parametrize(("age", "is_recorded"), [(IMPORT_PERIOD - 1, True), (IMPORT_PERIOD, False)])

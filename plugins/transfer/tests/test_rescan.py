@@ -71,7 +71,8 @@ def test_object_written_again_with_the_same_bytes_is_changed(filled, upstream):
     (line, _) = filled.run("rescan", "--fix").lines
     assert line.startswith("changed photos/a: ")
     row = filled.row("photos", "a")
-    assert (row.modified, row.etag) == (theirs.modified, before.etag)
+    assert row.modified == theirs.modified
+    assert row.etag == before.etag
     assert row.properties.attributes.metadata == {"n": "2"}
     assert filled.run("rescan").code == 0
 
@@ -84,7 +85,8 @@ def test_rescan_finds_deleted_and_new_buckets(filled, upstream):
     assert ran.lines[-1] == "4 objects: 1 unknown, 3 removed"
     assert filled.do(lambda services: services.metadata.bucket("music")) is None
     filled.run("rescan", "--fix")
-    assert (filled.keys("photos"), filled.keys("music")) == ([], ["song"])
+    assert filled.keys("photos") == []
+    assert filled.keys("music") == ["song"]
 
 
 def test_rescan_of_one_bucket_leaves_the_others_alone(filled, upstream):
@@ -125,7 +127,9 @@ def test_row_keeps_what_upstream_knows_nothing_of(filled, upstream):
     upstream.put("photos", "a", b"other")
     filled.run("rescan", "--fix")
     row = filled.row("photos", "a")
-    assert (row.properties.acl, row.properties.tags, row.size) == (b"<acl/>", b"a=b", 5)
+    assert row.properties.acl == b"<acl/>"
+    assert row.properties.tags == b"a=b"
+    assert row.size == 5
 
 
 @pytest.mark.parametrize("change", ["headers", "metadata", "data"])
@@ -135,10 +139,8 @@ def test_rescan_with_verify_finds_changes_with_equal_tokens(filled, upstream, ch
     upstream.objects["photos/a"] = replace(held, **{change: other[change]})
     assert filled.run("rescan").code == 0
     ran = filled.run("rescan", "--verify", "--fix")
-    assert (ran.code, ran.lines[0].split(":")[0]) == (
-        1,
-        f"{'damaged' if change == 'data' else 'changed'} photos/a",
-    )
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == f"{'damaged' if change == 'data' else 'changed'} photos/a"
     if change != "data":
         row = filled.row("photos", "a")
         assert dict(getattr(row.properties.attributes, change)) == other[change]
@@ -182,7 +184,9 @@ def test_rescan_resolves_interrupted_writes_by_upstream_state(filled, upstream):
 
     filled.do(crash)
     ran = filled.run("rescan")
-    assert (ran.code, ran.lines[-1]) == (1, "3 objects: 4 pending")  # and nothing else about those keys
+    # and nothing else about those keys
+    assert ran.code == 1
+    assert ran.lines[-1] == "3 objects: 4 pending"
     ran = filled.run("rescan", "--fix")
     assert sorted(ran.lines[:-1]) == [
         f"pending photos/{key}: a write or delete was interrupted; resolved"
@@ -230,7 +234,8 @@ def test_local_disk_is_for_scrub(make_place):
 
     place.do(make)
     ran = place.run("rescan")
-    assert (ran.code, ran.out) == (2, "")
+    assert ran.code == 2
+    assert ran.out == ""
     assert "`bleepstore scrub`" in ran.err
 
 
@@ -244,7 +249,9 @@ def test_rescan_does_not_create_a_missing_store(cloud):
 def test_rescan_ends_if_upstream_is_down(filled, upstream):
     upstream.fail("buckets", Unavailable("upstream is down"))
     ran = filled.run("rescan")
-    assert (ran.code, ran.out, ran.err) == (2, "", "bleepstore: upstream is down\n")
+    assert ran.code == 2
+    assert ran.out == ""
+    assert ran.err == "bleepstore: upstream is down\n"
 
 
 def test_rescan_checks_rows_that_the_listing_omits(filled, upstream, monkeypatch):

@@ -176,7 +176,8 @@ def test_import_of_an_exported_tree_is_the_same_store(make_place, tmp_path, monk
         assert len(set(map(_folded, paths))) == len(paths)
     second = make_place(f"second-{number}", backend="local")
     ran = second.run("import", out, "--verify")
-    assert (ran.code, ran.err) == (0, "")
+    assert ran.code == 0
+    assert ran.err == ""
     assert known(second, "photos") == held
     (out / INDEX).unlink()  # the names are enough to restore all keys
     third = make_place(f"third-{number}", backend="local")
@@ -205,10 +206,12 @@ def test_objects_exported_to_s3_are_imported_unchanged(make_place, url, caplog, 
     first = make_place(f"first-{number}", backend="local")
     first.do(filled(bucket, *made))
     ran = first.run("export", f"s3://{bucket}", "--endpoint", url, "--bucket", bucket, "--verify")
-    assert (ran.code, ran.err) == (0, ""), ran.out
+    assert ran.code == 0, ran.out
+    assert ran.err == "", ran.out
     second = make_place(f"second-{number}", backend="local")
     ran = second.run("import", f"s3://{bucket}", "--endpoint", url, "--verify")
-    assert (ran.code, ran.err) == (0, ""), ran.out
+    assert ran.code == 0, ran.out
+    assert ran.err == "", ran.out
     assert endured(second, bucket) == endured(first, bucket)
     assert [record.getMessage() for record in caplog.records if record.name.startswith("botocore")] == []
 
@@ -280,7 +283,5 @@ def test_checksum_of_the_index_must_be_that_of_the_bytes(make_place, tmp_path):
     wrong = base64.b64encode(hashlib.sha256(b"other").digest()).decode()
     (out / INDEX).write_text((out / INDEX).read_text().replace(right, wrong))
     ran = make_place("second", backend="local").run("import", out)
-    assert (ran.code, ran.lines[0]) == (
-        1,
-        f"damaged photos/k: the data does not match the SHA256 {wrong}: not imported",
-    )
+    assert ran.code == 1
+    assert ran.lines[0] == f"damaged photos/k: the data does not match the SHA256 {wrong}: not imported"

@@ -82,7 +82,8 @@ def test_export_writes_all_objects_and_nothing_outside_the_directory(files, full
     out = tmp_path / "deep" / "er" / "out"
     before = {path for path in tmp_path.rglob("*") if out not in path.parents}
     ran = full.run("export", out, "--verify")
-    assert (ran.code, ran.err) == (0, "")
+    assert ran.code == 0
+    assert ran.err == ""
     there = files(out)
     assert there["photos/a/b"] == b"a/b" * 1000
     assert there["photos/\u00e9/\U0001f600"] == "\u00e9/\U0001f600".encode() * 1000
@@ -129,12 +130,10 @@ def test_import_of_an_export_gives_back_every_object(full, make_place, tmp_path)
         assert list(ours) == list(theirs)
         for key, row in ours.items():
             got = theirs[key]
-            assert (got.size, got.etag, got.modified, got.properties.tags) == (
-                row.size,
-                row.etag,
-                row.modified,
-                b"a=b%20c",
-            )
+            assert got.size == row.size
+            assert got.etag == row.etag
+            assert got.modified == row.modified
+            assert got.properties.tags == b"a=b%20c"
             assert got.properties.attributes == row.properties.attributes
             assert dict(got.properties.attributes.metadata) == {"who": "m\u00e9"}
             assert other.data(bucket, key) == full.data(bucket, key)
@@ -210,9 +209,10 @@ def test_export_keeps_existing_files_without_overwrite(full, tmp_path):
     (out / "music").mkdir(parents=True)
     (out / "music/song").write_bytes(b"mine")
     ran = full.run("export", out, "--bucket", "music")
-    assert (ran.code, ran.lines[0]) == (
-        1,
-        "differs music/song: the destination has a different object with this key: --overwrite replaces it",
+    assert ran.code == 1
+    assert (
+        ran.lines[0]
+        == "differs music/song: the destination has a different object with this key: --overwrite replaces it"
     )
     assert (out / "music/song").read_bytes() == b"mine"
     assert full.run("export", out, "--bucket", "music", "--overwrite").code == 0
@@ -282,7 +282,8 @@ def test_export_reports_damaged_row_and_goes_on(place, files, tmp_path, damage, 
     with closing(sqlite3.connect(place.folder / "metadata.db")) as database, database:
         assert database.execute(f"UPDATE current SET {damage} WHERE key = x'626164'").rowcount == 1
     ran = place.run("export", tmp_path / "out")
-    assert (ran.code, ran.out.startswith(f"damaged {subject}")) == (1, True), ran
+    assert ran.code == 1, ran
+    assert ran.out.startswith(f"damaged {subject}"), ran
     assert set(files(tmp_path / "out")) == {INDEX, "music/a", "music/c", "photos/d"}
 
 
@@ -291,7 +292,8 @@ def test_object_whose_bytes_are_wrong_is_not_exported(files, cloud, upstream, tm
     cloud.run("import")
     upstream.objects["photos/a"] = replace(held, data=b"evil")
     ran = cloud.run("export", tmp_path / "out")
-    assert (ran.code, ran.lines[0].split(":")[0]) == (1, "damaged photos/a")
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == "damaged photos/a"
     assert list(files(tmp_path / "out")) == [INDEX]
 
 
@@ -302,7 +304,8 @@ def test_changed_upstream_object_is_exported_in_its_new_state(cloud, upstream, t
     upstream.put("photos", "a", b"newer")
     upstream.remove("photos", "b")
     ran = cloud.run("export", tmp_path / "out")
-    assert (ran.code, ran.lines[0].split(":")[0]) == (1, "unreadable photos/b")
+    assert ran.code == 1
+    assert ran.lines[0].split(":")[0] == "unreadable photos/b"
     assert (tmp_path / "out/photos/a").read_bytes() == b"newer"
 
 

@@ -38,13 +38,15 @@ def traces(place) -> list[str]:
 
 def test_import_creates_a_bucket_for_each_folder(place, tree):
     ran = place.run("import", tree, "--verify")
-    assert (ran.code, ran.err) == (0, "")
+    assert ran.code == 0
+    assert ran.err == ""
     assert ran.lines[-1].endswith("4 imported: clean")
     rows = place.rows("photos")
     assert sorted(rows) == ["2024/a.jpg", "empty", "small.txt"]
     row = rows["2024/a.jpg"]
     assert row.etag == hashlib.md5(b"jpg" * 100_000).hexdigest()
-    assert (row.size, row.modified) == (300_000, 1_700_000_000_123)
+    assert row.size == 300_000
+    assert row.modified == 1_700_000_000_123
     assert dict(row.properties.attributes.headers) == {"content-type": "image/jpeg"}
     assert row.properties.attributes.checksum.algorithm == "CRC64NVME"
     assert place.data("photos", "2024/a.jpg") == b"jpg" * 100_000
@@ -100,9 +102,10 @@ def test_changed_file_is_imported_only_with_overwrite(place, tree):
     place.run("import", tree)
     (tree / "music/song").write_bytes(b"la la")
     ran = place.run("import", tree)
-    assert (ran.code, ran.lines[0]) == (
-        1,
-        "changed music/song: the store has a different object with this key: --overwrite replaces it",
+    assert ran.code == 1
+    assert (
+        ran.lines[0]
+        == "changed music/song: the store has a different object with this key: --overwrite replaces it"
     )
     assert place.data("music", "song") == b"la"
     assert place.run("import", tree, "--overwrite").code == 0
@@ -114,7 +117,8 @@ def test_folder_becomes_the_bucket_that_is_named(place, tree):
     assert ran.code == 0
     assert place.keys("pictures") == ["2024/a.jpg"]
     ran = place.run("import", tree, "--into", "No")
-    assert (ran.code, ran.err) == (2, "bleepstore: --into No: this is not a valid bucket name\n")
+    assert ran.code == 2
+    assert ran.err == "bleepstore: --into No: this is not a valid bucket name\n"
 
 
 def test_dry_run_of_a_tree_changes_nothing(place, tree):
@@ -191,7 +195,8 @@ def test_file_that_is_overwritten_while_it_is_read_is_not_taken(place, tree, mon
 
     monkeypatch.setattr(tree_source, "_open", opened)
     ran = place.run("import", tree, "--bucket", "photos")
-    assert (ran.code, ran.lines[0]) == (1, "unreadable photos/2024/a.jpg: the file changed during the import")
+    assert ran.code == 1
+    assert ran.lines[0] == "unreadable photos/2024/a.jpg: the file changed during the import"
     assert place.keys("photos") == ["empty", "small.txt"]
     assert traces(place) == []
 
@@ -203,7 +208,8 @@ def test_compressed_files_have_the_type_of_the_compression(place, tree):
     types = {
         key: row.properties.attributes.headers["content-type"] for key, row in place.rows("photos").items()
     }
-    assert (types["a.tar.gz"], types["b.csv.xz"]) == ("application/gzip", "application/x-xz")
+    assert types["a.tar.gz"] == "application/gzip"
+    assert types["b.csv.xz"] == "application/x-xz"
 
 
 def test_repeated_import_with_another_guess_changes_no_object(place, tree, monkeypatch):
@@ -235,9 +241,11 @@ def test_data_directories_are_neither_sources_nor_destinations(make_place, tree,
     place.run("import", tree)
     other = make_place("other", backend="local")
     ran = other.run("import", place.folder)
-    assert (ran.code, "is a BleepStore data directory" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert "is a BleepStore data directory" in ran.err
     ran = place.run("export", place.folder)
-    assert (ran.code, "is a BleepStore data directory" in ran.err) == (2, True)
+    assert ran.code == 2
+    assert "is a BleepStore data directory" in ran.err
     (tree / "old-store").mkdir()
     shutil.copy(place.folder / "metadata.db", tree / "old-store")
     (tree / "old-bucket").mkdir()
@@ -355,4 +363,5 @@ def test_import_of_an_export_takes_only_the_system_files_of_its_index(place, tre
     ran = place.run("import", *source, "--overwrite")
     assert sorted(place.rows("music")) == [".DS_Store", ".Trashes/501/mine", "._song", "new", "song"]
     assert place.data("music", ".Trashes/501/mine") == b"written by hand"
-    assert (ran.code, "ignored" in ran.lines[-1]) == (0, True)
+    assert ran.code == 0
+    assert "ignored" in ran.lines[-1]

@@ -30,7 +30,8 @@ def test_findings_are_counted_and_only_the_first_are_kept():
     current = Round()
     for number in range(100):
         current.skip(Skipped("unusable", str(number), "cause"))
-    assert (current.counts["unusable"], len(current.skipped["unusable"])) == (100, MAX_SKIPPED)
+    assert current.counts["unusable"] == 100
+    assert len(current.skipped["unusable"]) == MAX_SKIPPED
 
 
 def test_folders_lengthen_the_pause_as_files_do(monkeypatch):

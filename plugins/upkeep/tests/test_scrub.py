@@ -157,7 +157,9 @@ async def test_damaged_blob_is_reported_with_all_its_objects(scrub, storage, sto
     await store.copy_part(upload, 1, source, 0, 5)
     storage.rotten.add(blob)
     (found,) = await scrub()
-    assert (found.kind, found.blob, found.moved) == (Kind.DAMAGED, blob, None)
+    assert found.kind == Kind.DAMAGED
+    assert found.blob == blob
+    assert found.moved is None
     assert keys(found) == {("bucket", "k"), ("other", "copy"), ("bucket", "m")}
     assert "block 0" in found.detail
     assert blob in storage.memory.blobs
@@ -426,7 +428,8 @@ async def test_blob_whose_row_has_not_been_applied_yet_is_no_stranger(
     node.missing.append(lambda: store.put(bucket, "key", blob=blob))
     found: list[Finding] = []
     await Scrub(services_of(metadata=node), found.append, trash=True).run()
-    assert (found, node.missing) == ([], [])
+    assert found == []
+    assert node.missing == []
 
 
 async def test_blobs_of_other_nodes_are_not_missing_here(services, storage, put, scrub, monkeypatch):
@@ -447,6 +450,7 @@ async def test_miscounted_bucket_is_reported_and_corrected(scrub, store, bucket,
     connection.commit()
     connection.close()
     (found,) = await scrub()
-    assert (found.kind, found.blob) == (Kind.MISCOUNTED, "bucket")
+    assert found.kind == Kind.MISCOUNTED
+    assert found.blob == "bucket"
     assert (await store.engine.usage(bucket.owner, bucket.id)).objects == 1
     assert await scrub() == []

@@ -83,7 +83,8 @@ def test_findings_are_a_line_each_and_no_key_moves_the_cursor(scrub):
 def test_json_is_an_object_a_line_with_the_key_as_it_is(scrub):
     code, out, err = scrub("--json")
     finding, summary = map(json.loads, out.splitlines())
-    assert (code, err) == (1, "")
+    assert code == 1
+    assert err == ""
     assert finding == {
         "kind": "missing",
         "blob": "0" * 32,
@@ -91,7 +92,9 @@ def test_json_is_an_object_a_line_with_the_key_as_it_is(scrub):
         "holders": [{"bucket": "bucket", "key": "lost\x1b[2J", "version": None, "upload": None}],
         "moved": None,
     }
-    assert (summary["kind"], summary["missing"], summary["damaged"]) == ("summary", 1, 0)
+    assert summary["kind"] == "summary"
+    assert summary["missing"] == 1
+    assert summary["damaged"] == 0
 
 
 def test_scrub_shows_progress_on_a_terminal_and_keeps_only_findings(scrub):

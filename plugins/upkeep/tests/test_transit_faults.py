@@ -61,8 +61,10 @@ async def test_request_has_path_token_namespace_and_context(service, make_provid
     provider = make_provider(url=f"{service.endpoint}/vault/", mount="/a/b/", namespace="c/d/")
     await provider.unwrap("alias/key", b"vault:v1:AAAA", {"b": "2", "a": "1"})
     (request,) = service.seen
-    assert (request.method, request.target) == ("POST", "/vault/v1/a/b/decrypt/key")
-    assert (request.headers["x-vault-token"], request.headers["x-vault-namespace"]) == (TOKEN, "c/d")
+    assert request.method == "POST"
+    assert request.target == "/vault/v1/a/b/decrypt/key"
+    assert request.headers["x-vault-token"] == TOKEN
+    assert request.headers["x-vault-namespace"] == "c/d"
     context = base64.b64encode(b'{"a":"1","b":"2"}').decode()  # stored keys depend on these bytes
     expected = {"ciphertext": "vault:v1:AAAA", "associated_data": context, "context": context}
     assert json.loads(request.body) == expected

@@ -42,7 +42,9 @@ def test_annotation_is_stored_with_its_checksum_and_leaves_the_object_unchanged(
     before = s3.list_objects_v2(Bucket=bucket)["Contents"]
     written = put(s3, bucket, "größe.v1", ChecksumAlgorithm="SHA256")
     read = get(s3, bucket, "größe.v1", ChecksumMode="ENABLED")
-    assert (written["Key"], written["AnnotationName"], read["text"]) == ("k", "größe.v1", b"text")
+    assert written["Key"] == "k"
+    assert written["AnnotationName"] == "größe.v1"
+    assert read["text"] == b"text"
     assert written["ETag"] == read["ETag"] == f'"{hashlib.md5(b"text").hexdigest()}"'
     assert written["ChecksumSHA256"] == read["ChecksumSHA256"]
     for _ in range(2):
@@ -146,10 +148,8 @@ def test_copy_has_the_annotations_with_its_own_encryption(server, s3, bucket, so
     s3.copy_object(**copy, Key="bare", AnnotationDirective="EXCLUDE")
     s3.delete_object(Bucket=bucket, Key="k")
     read = get(s3, bucket, key="copy")
-    assert (read["text"], read.get("ServerSideEncryption")) == (
-        text,
-        MODES[target].get("ServerSideEncryption"),
-    )
+    assert read["text"] == text
+    assert read.get("ServerSideEncryption") == MODES[target].get("ServerSideEncryption")
     assert is_stored(server, text) is (target == "plain")
     assert names(s3, bucket, "bare") == []
 
@@ -161,7 +161,8 @@ def test_new_key_of_an_object_also_encrypts_its_annotations(s3, bucket):
         Bucket=bucket, Key="k", ObjectEncryption={"SSEKMS": {"KMSKeyArn": f"{ARN}two"}}
     )
     read = get(s3, bucket)
-    assert (read["text"], read["ServerSideEncryption"]) == (b"text", "aws:kms")
+    assert read["text"] == b"text"
+    assert read["ServerSideEncryption"] == "aws:kms"
 
 
 @pytest.mark.full
@@ -172,7 +173,8 @@ def test_rekey_encrypts_the_annotations_of_a_plain_object(start):
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
     server.s3.put_bucket_encryption(Bucket="vault", ServerSideEncryptionConfiguration={"Rules": [rule]})
     server.run("rekey")
-    assert (get(server.s3, "vault")["text"], is_stored(server, b"was plain")) == (b"was plain", False)
+    assert get(server.s3, "vault")["text"] == b"was plain"
+    assert is_stored(server, b"was plain") is False
 
 
 def test_object_with_customer_key_gets_no_annotations(s3, bucket):
@@ -205,7 +207,8 @@ def test_renamed_object_keeps_its_annotations(s3, bucket, versioning):
     put(s3, bucket, "replaced", key="new")
     put(s3, bucket)
     s3.rename_object(Bucket=bucket, Key="new", RenameSource="k")
-    assert (names(s3, bucket, "new"), get(s3, bucket, key="new")["text"]) == (["a"], b"text")
+    assert names(s3, bucket, "new") == ["a"]
+    assert get(s3, bucket, key="new")["text"] == b"text"
 
 
 def test_annotation_of_a_locked_version_changes_only_with_bypass(server, s3):
@@ -216,7 +219,8 @@ def test_annotation_of_a_locked_version_changes_only_with_bypass(server, s3):
     version = s3.put_object(Bucket=bucket, Key="k", Body=b"object", **lock)["VersionId"]
     assert put(s3, bucket)["ObjectVersionId"] == version
     s3.put_object(Bucket=bucket, Key="k", Body=b"newer")
-    assert (names(s3, bucket), names(s3, bucket, VersionId=version)) == ([], ["a"])
+    assert names(s3, bucket) == []
+    assert names(s3, bucket, VersionId=version) == ["a"]
     deletion = {"Bucket": bucket, "Key": "k", "VersionId": version, "AnnotationName": "a"}
     with refused(403, "AccessDenied"):
         put(s3, bucket, VersionId=version)

@@ -143,7 +143,8 @@ def test_update_changes_the_key_of_a_version_and_nothing_else(server, s3, bucket
     before = s3.head_object(**at, ChecksumMode="ENABLED")
     update(s3, bucket, VersionId=version)
     after = s3.head_object(**at, ChecksumMode="ENABLED")
-    assert (mode_of(after), after["BucketKeyEnabled"]) == ("other-kms", True)
+    assert mode_of(after) == "other-kms"
+    assert after["BucketKeyEnabled"] is True
     for name in before.keys() - {"ResponseMetadata", "ServerSideEncryption", "SSEKMSKeyId"}:
         assert after[name] == before[name]
     assert server.read(bucket, "k", VersionId=version) == server.read(bucket, "k") == b"".join(pieces)

@@ -138,7 +138,9 @@ def test_presigned_url_signs_the_algorithm_and_the_client_sends_the_key(s3, buck
     s3.put_object(Bucket=bucket, Key="k", Body=b"data", **MODES["customer"])
     url = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k", **to_read("customer")})
     reply = httpx.get(url, headers=HEADERS | HTTPS)
-    assert (reply.status_code, reply.content, reply.headers[f"{PREFIX}key-md5"]) == (200, b"data", DIGEST)
+    assert reply.status_code == 200
+    assert reply.content == b"data"
+    assert reply.headers[f"{PREFIX}key-md5"] == DIGEST
 
 
 @pytest.mark.parametrize("fields", [HEADERS, {"x-amz-server-side-encryption": "AES256"}])

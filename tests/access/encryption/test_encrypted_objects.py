@@ -166,7 +166,8 @@ def test_kms_key_has_several_names_and_replies_have_its_arn(s3, bucket, name):
 
 def test_kms_without_a_key_uses_the_managed_key(s3, bucket):
     put = s3.put_object(Bucket=bucket, Key="k", ServerSideEncryption="aws:kms", BucketKeyEnabled=True)
-    assert (put["SSEKMSKeyId"], put["BucketKeyEnabled"]) == (f"{ARN}aws/s3", True)
+    assert put["SSEKMSKeyId"] == f"{ARN}aws/s3"
+    assert put["BucketKeyEnabled"] is True
 
 
 def test_context_is_returned_and_a_copy_with_another_one_is_readable(server, s3, bucket):

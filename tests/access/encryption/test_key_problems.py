@@ -60,7 +60,8 @@ def test_missing_wrong_or_exposed_root_key_is_a_problem_until_it_is_restored(ser
     ):
         damage()
         problem = wait_for_problem(server, "root-key")
-        assert (problem["severity"], kinds(server)) == ("critical", ["root-key"])
+        assert problem["severity"] == "critical"
+        assert kinds(server) == ["root-key"]
         assert reason in problem["text"]
         assert key[:20] not in str(problem)
         assert is_ready(server)
@@ -252,7 +253,8 @@ def test_token_near_its_end_or_ended_is_a_problem_until_it_is_replaced(with_vaul
     assert problems(server) == []
     token = use(create_token(vault, ttl="110s", renewable=False))
     problem = wait_for_problem(server, "vault-token")
-    assert ("expires at" in problem["text"], problem["severity"]) == (True, "warning")
+    assert "expires at" in problem["text"]
+    assert problem["severity"] == "warning"
     assert f"-orphan -period=768h -policy=POLICY`, and write it to {file}" in problem["remedy"]
     vault.call("POST", "auth/token/revoke", token=token)
     use(token)  # the server does not wait for its next renewal

@@ -137,7 +137,8 @@ def test_rekey_of_one_bucket_states_the_growth_first_and_leaves_its_forks(tmp_pa
     on_store(tmp_path, fill)
     on_store(tmp_path, lambda store: store.copy("photos", "trial", is_fork=True))
     facts = json.loads(run_command("rekey", tmp_path, "--bucket", "photos", "--dry-run", "--json").stdout)
-    assert (facts["rewritten"], facts["shared_bytes"]) == (6, 2 * SIZE)
+    assert facts["rewritten"] == 6
+    assert facts["shared_bytes"] == 2 * SIZE
     first, last = run("rekey", tmp_path, "--bucket", "photos").splitlines()
     assert "the store can grow by up to 137 KiB" in first
     assert last.startswith("6 versions rewritten")

@@ -51,7 +51,8 @@ def test_key_create_writes_a_private_file_and_never_replaces_one(tmp_path):
     assert key.strip() not in output
     assert "exists and was not changed" in run("key", "create", file, status=2)
     assert "No such file or directory" in run("key", "create", tmp_path / "missing" / "root.key", status=2)
-    assert (file.read_text(), list(tmp_path.iterdir())) == (key, [file])
+    assert file.read_text() == key
+    assert list(tmp_path.iterdir()) == [file]
 
 
 @pytest.mark.full

@@ -65,7 +65,8 @@ def test_rotate_serves_new_objects_and_rekey_rewrites_old_ones(start, tmp_path):
     assert versions(server) == before
     for (mode, version), data in stored.items():
         reply = server.s3.get_object(Bucket="vault", Key=mode, VersionId=version, **to_read(mode))
-        assert (reply["Body"].read(), mode_of(reply)) == (data, mode.replace("plain", "s3"))
+        assert reply["Body"].read() == data
+        assert mode_of(reply) == mode.replace("plain", "s3")
     assert server.read("vault", "s3", PartNumber=2) == parts[1]
     server.run("scrub")
     assert "no such bucket" in server.run("rekey", then=["--bucket", "other"], status=2)
@@ -106,7 +107,8 @@ def test_rotate_after_the_loss_of_the_root_key_needs_force_and_destroys_nothing(
     server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
     assert "vault/old: " in server.run("rekey", status=1)
     file.write_text(file.read_text() + lost)
-    assert (server.read("vault", "old"), server.read("vault", "new")) == (b"old", b"new")
+    assert server.read("vault", "old") == b"old"
+    assert server.read("vault", "new") == b"new"
 
 
 @pytest.mark.full

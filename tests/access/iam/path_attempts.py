@@ -156,7 +156,8 @@ def undo(scene, path, key, **goal):
     # Headers of the call must not change the decision.
     headers = {"x_amz_acl": "private", "x_amz_server_side_encryption": "AES256"}
     status, done = admin_call(scene.server, "POST", path, content, scene.user, **headers)
-    assert (status, done["restored"] + done["deleted"] + done["denied"]) == (200, 1), done
+    assert status == 200, done
+    assert done["restored"] + done["deleted"] + done["denied"] == 1, done
     if done["denied"]:
         raise Refused
 

@@ -200,7 +200,8 @@ def test_empty_and_repeated_elements_change_nothing(vend, bucket):
     objects = allow(["s3:*Object", "s3:*Object"], f"{bucket}/t/", f"{bucket}/t/*", f"{bucket}/t/*")
     objects |= {"Sid": "", "Condition": {}}
     s3 = vend(objects, objects, listing(bucket, ["t/*", "t/*"]), listing(bucket, "t/*"))
-    assert (outcomes(s3, bucket, "t/"), outcomes(s3, bucket, "u/")) == ({""}, {DENIED})
+    assert outcomes(s3, bucket, "t/") == {""}
+    assert outcomes(s3, bucket, "u/") == {DENIED}
 
 
 @pytest.mark.parametrize(
@@ -227,7 +228,8 @@ def test_missing_object_is_reported_only_in_the_table(vend, bucket):
 
 def test_statement_about_kms_changes_nothing(vend, bucket):
     s3 = vend(*table(bucket, "t/"), KMS, KMS | {"Effect": "Deny", "Resource": "*"})
-    assert (outcomes(s3, bucket, "t/"), outcomes(s3, bucket, "u/")) == ({""}, {DENIED})
+    assert outcomes(s3, bucket, "t/") == {""}
+    assert outcomes(s3, bucket, "u/") == {DENIED}
 
 
 @pytest.mark.parametrize("key", ["kms:ViaService", "kms:EncryptionContext:aws:s3:arn"])

@@ -34,7 +34,8 @@ def test_grant_is_as_narrow_as_the_request_and_only_for_another_folder(causes, c
     client = connect("s3", new_user(*statements("read-write", f"{bucket}/raw/")))
     for prefix, right in (("", "raw/"), ("/raw/a", "raw/a"), ("Raw", "raw/")):
         cause = causes.of(client.list_objects_v2, Bucket=bucket, Prefix=prefix)
-        assert (f"Send the prefix `{right}`." in cause, "Allow" in cause) == (True, False)
+        assert f"Send the prefix `{right}`." in cause
+        assert "Allow" not in cause
     assert "Use the key `raw/A`." in causes.of(client.put_object, Bucket=bucket, Key="RAW/A")
     assert (
         f"Allow s3:ListBucket on `arn:aws:s3:::{bucket}`, with the condition StringEquals on s3:prefix `ra`,"
@@ -237,7 +238,9 @@ def test_retention_names_the_remedy_of_its_mode(causes, connect, new_user, s3, n
         )
         version = stored["VersionId"]
         cause = causes.of(delete, Bucket=name, Key="k", VersionId=version, BypassGovernanceRetention=bypass)
-        assert (mode in cause, remedy in cause, "legal hold" in cause) == (True, True, False), cause
+        assert mode in cause, cause
+        assert remedy in cause, cause
+        assert "legal hold" not in cause, cause
 
 
 @pytest.mark.full
@@ -257,7 +260,8 @@ def test_damaged_link_names_the_damage_and_no_secret(causes, connect, bucket, ve
 def test_website_names_the_bucket_policy(server, causes, s3, bucket):
     s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
     cause = causes.of_reply(httpx.get(server.url, headers={"host": f"{bucket}.s3-website.localhost"}))
-    assert ("in the bucket policy" in cause, "sign it" in cause) == (True, False)
+    assert "in the bucket policy" in cause
+    assert "sign it" not in cause
 
 
 @pytest.mark.full
@@ -271,7 +275,8 @@ def test_write_to_a_read_only_folder_gets_no_grant(tmp_path):
         key = server.iam.create_access_key(UserName="app")["AccessKey"]
         client = server.client(KeyPair("app", key["AccessKeyId"], key["SecretAccessKey"]))
         cause = causes.of(client.put_object, Bucket="box", Key="a")
-        assert ("is read-only" in cause, "Allow" in cause) == (True, False)
+        assert "is read-only" in cause
+        assert "Allow" not in cause
     finally:
         server.kill()
 

@@ -197,9 +197,12 @@ def test_chosen_key_keeps_the_line_of_the_key_file_that_sealed_it(old, keys):
     new_line = "n" * 32 + "\n"
     key_file(old).write_text(new_line + first_line)
     later = add_access_key(old.url, FIRST, UserName=keys["chosen"].user, **NEWER_FIELDS)
-    assert (reads_of_all(old.url, keys), reads(old.url, later), problems(old)) == (WORKING, NARROWED, [])
+    assert reads_of_all(old.url, keys) == WORKING
+    assert reads(old.url, later) == NARROWED
+    assert problems(old) == []
     key_file(old).write_text(new_line)
-    assert (reads_of_all(old.restart().url, keys), reads(old.url, later)) == (WITHOUT_KEY_FILE, NARROWED)
+    assert reads_of_all(old.restart().url, keys) == WITHOUT_KEY_FILE
+    assert reads(old.url, later) == NARROWED
 
 
 def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
@@ -214,7 +217,8 @@ def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
     for name in KEYS:
         iam.delete_access_key(UserName=chosen.user, AccessKeyId=keys[name].access_key)
     add_access_key(old.url, FIRST, **pair, SecretAccessKey=chosen.secret_key)
-    assert (reads(old.url, chosen), reads(old.url, keys["session of chosen"])) == (ALL, INVALID_TOKEN)
+    assert reads(old.url, chosen) == ALL
+    assert reads(old.url, keys["session of chosen"]) == INVALID_TOKEN
     wait_until_resolved(old, "user-key-file")
 
 

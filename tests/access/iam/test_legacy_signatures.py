@@ -75,7 +75,8 @@ def expected(setting: str, answer: Answer, status: int = 200) -> bool:
     if setting != "off":
         assert answer.status == status, answer
         return True
-    assert (answer.status, answer.code) == (400, "InvalidRequest")
+    assert answer.status == 400
+    assert answer.code == "InvalidRequest"
     assert b"AWS4-HMAC-SHA256" in answer.body
     return False
 
@@ -97,7 +98,8 @@ def test_a_presigned_put_carries_its_headers(s3: Any, setting: str) -> None:
     url = url_of(s3, "put_object", Key="put", ContentType="text/x-test", Metadata={"a": "1"})
     if expected(setting, send(url, "PUT", b"new", {"Content-Type": "text/x-test"})):
         reply = s3.get_object(Bucket="legacy", Key="put")
-        assert (reply["Body"].read(), reply["Metadata"]) == (b"new", {"a": "1"})
+        assert reply["Body"].read() == b"new"
+        assert reply["Metadata"] == {"a": "1"}
         assert reply["ContentType"] == "text/x-test"
         assert send(url, "PUT", b"new", {"x-amz-acl": "public-read"}).code == "SignatureDoesNotMatch"
 

@@ -75,7 +75,8 @@ def test_limit_applies_to_s3_iam_and_the_admin_api(server, connect, limited, buc
     assert outcome(s3.get_object, Bucket=bucket, Key="missing") == DENIED
     assert outcome(s3.list_buckets) == outcome(s3.create_bucket, Bucket=name) == DENIED
     assert outcome(s3.put_bucket_policy, Bucket=bucket, Policy=policy(EVERYTHING)) == DENIED
-    assert (outcome(iam.list_groups), outcome(iam.list_users)) == ("", DENIED)
+    assert outcome(iam.list_groups) == ""
+    assert outcome(iam.list_users) == DENIED
     paths = ("/server", "/configuration", f"/buckets/{bucket}/rights")
     assert [admin_status(server, keys, path) for path in paths] == [200, 403, 403]
 

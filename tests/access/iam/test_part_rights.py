@@ -81,7 +81,8 @@ def test_older_null_version_needs_the_right_to_versions(server):
     server.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     assert status(reader, part) == 200
     server.s3.delete_object(Bucket=bucket, Key="k")
-    assert (status(reader, part), status(server.s3, part)) == (403, 200)
+    assert status(reader, part) == 403
+    assert status(server.s3, part) == 200
 
 
 def test_part_is_read_until_its_version_is_deleted(server):
@@ -91,7 +92,9 @@ def test_part_is_read_until_its_version_is_deleted(server):
     server.s3.put_object_tagging(**at, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
     server.s3.put_object(**at, Body=b"newer")
     reply = server.s3.get_part(**part)
-    assert (reply["Body"].read(), reply["VersionId"], reply["StorageClass"]) == (BODY, version, "STANDARD_IA")
+    assert reply["Body"].read() == BODY
+    assert reply["VersionId"] == version
+    assert reply["StorageClass"] == "STANDARD_IA"
     server.s3.delete_object(**at, VersionId=version)
     assert status(server.s3, part) == 404
 
@@ -111,9 +114,11 @@ def test_public_bucket_does_not_show_unfinished_uploads(server, grant):
     part = begin(server.s3, bucket, **{"ACL": "public-read"} if grant == "acl" else {})
     anonymous = Unsigned(server)
     other = server.client(SECOND)
-    assert (anonymous.ask("GET", target(part)).status, status(other, part)) == (403, 403)
+    assert anonymous.ask("GET", target(part)).status == 403
+    assert status(other, part) == 403
     complete(server.s3, part)
-    assert (anonymous.ask("GET", target(part)).body, status(other, part)) == (BODY, 200)
+    assert anonymous.ask("GET", target(part)).body == BODY
+    assert status(other, part) == 200
 
 
 def test_bucket_owner_reads_the_upload_of_another_account_only_with_a_grant(server):
@@ -132,7 +137,8 @@ def test_bucket_policy_gives_another_account_its_own_unfinished_upload(server):
     statement = allow(["s3:PutObject", INCOMPLETE], f"{bucket}/*") | {"Principal": "*"}
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     part = begin(other, bucket)
-    assert (status(other, part), status(server.client(THIRD), part)) == (200, 403)
+    assert status(other, part) == 200
+    assert status(server.client(THIRD), part) == 403
 
 
 def test_bucket_policy_gives_another_account_unfinished_uploads_by_tag_if_it_pays(server):
@@ -143,12 +149,14 @@ def test_bucket_policy_gives_another_account_unfinished_uploads_by_tag_if_it_pay
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     shared = begin(server.s3, bucket, Tagging="shared=yes")
     private = begin(server.s3, bucket)
-    assert (status(other, shared), status(other, private)) == (200, 403)
+    assert status(other, shared) == 200
+    assert status(other, private) == 403
     assert status(other, shared, ExpectedBucketOwner="999999999999") == 403
     server.s3.put_bucket_request_payment(Bucket=bucket, RequestPaymentConfiguration={"Payer": "Requester"})
     assert status(other, shared) == 403
     reply = other.get_part(**shared, RequestPayer="requester")
-    assert (reply["Body"].read(), reply["RequestCharged"]) == (BODY, "requester")
+    assert reply["Body"].read() == BODY
+    assert reply["RequestCharged"] == "requester"
 
 
 def test_right_to_unfinished_uploads_is_simulated(server):
@@ -175,8 +183,10 @@ def test_encrypted_part_is_read_also_after_a_change_of_its_key(server, mode):
 
     def check(expected_mode):
         reply = server.s3.get_part(**part, ChecksumMode="ENABLED")
-        assert (reply["Body"].read(), mode_of(reply)) == (BODY, expected_mode)
-        assert (reply["ETag"], reply["ChecksumSHA256"]) == (listed["ETag"], listed["ChecksumSHA256"])
+        assert reply["Body"].read() == BODY
+        assert mode_of(reply) == expected_mode
+        assert reply["ETag"] == listed["ETag"]
+        assert reply["ChecksumSHA256"] == listed["ChecksumSHA256"]
         assert server.s3.get_part(**part, Range="bytes=70000-")["Body"].read() == BODY[70000:]
 
     check(mode)

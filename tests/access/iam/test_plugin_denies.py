@@ -96,4 +96,6 @@ def test_deny_that_is_added_during_an_undo_applies_to_its_next_step(server):
         server.s3.put_object(Bucket=bucket, Key=key)
     content = {"to": moment, "prefix": "", "dry_run": False}
     _, done = admin_call(server, "POST", f"/buckets/{bucket}/undo", content, keys)
-    assert (done["deleted"], done["denied"], server.keys(bucket)) == (1, 1, ["z"])
+    assert done["deleted"] == 1
+    assert done["denied"] == 1
+    assert server.keys(bucket) == ["z"]

@@ -210,4 +210,6 @@ def test_not_principal_with_ids_excepts_user_and_account(s3, connect, put, reads
     other = new_user(allow("s3:GetObject"))
     ids = [connect("sts", *pair).get_caller_identity()["UserId"] for pair in ([bob], [])]
     put(("Deny", {"Principal": "*"}), Condition={"StringNotLike": {"aws:userid": ids}})
-    assert (reads(bob), reads(other), reads(FIRST)) == (True, False, True)
+    assert reads(bob) is True
+    assert reads(other) is False
+    assert reads(FIRST) is True

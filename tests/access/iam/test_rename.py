@@ -75,9 +75,11 @@ def test_source_is_read_literally_first(s3, empty):
     """Wire trap 185"""
     for source in ("a b+c", "/a b+c", "a%20b+c", f"{empty}/a b+c", f"/{empty}/a%20b%2Bc"):
         fill(s3, empty, "a b+c")
-        assert (rename(s3, empty, source), contents(s3, empty)) == (None, {"new": "a b+c"})
+        assert rename(s3, empty, source) is None
+        assert contents(s3, empty) == {"new": "a b+c"}
     fill(s3, empty, "a b", "a%20b", "100%")
-    assert (rename(s3, empty, "a%20b"), rename(s3, empty, "100%", "all")) == (None, None)
+    assert rename(s3, empty, "a%20b") is None
+    assert rename(s3, empty, "100%", "all") is None
     assert contents(s3, empty) == {"a b": "a b", "new": "a%20b", "all": "100%"}
 
 
@@ -104,9 +106,11 @@ def test_retry_with_the_same_token_succeeds_and_renames_nothing(s3, empty):
     """Wire trap 186"""
     retry = partial(rename, s3, empty, "old", ClientToken="token")
     fill(s3, empty, "old")
-    assert (retry(), retry()) == (None, None)
+    assert retry() is None
+    assert retry() is None
     s3.put_object(Bucket=empty, Key="old", Body=b"later")
-    assert (retry(), retry("other")) == (None, "IdempotencyParameterMismatch")
+    assert retry() is None
+    assert retry("other") == "IdempotencyParameterMismatch"
     assert contents(s3, empty) == {"new": "old", "old": "later"}
 
 
@@ -140,7 +144,8 @@ def test_conditions_of_policies_see_the_properties_of_the_object(
     s3.put_object(Bucket=empty, Key="matching", **argument)
     required = {**deny("s3:PutObject"), "Condition": {"StringNotEquals": {key: value}}}
     user = connect("s3", new_user(allow("s3:*"), required))
-    assert (rename(user, empty, "plain"), rename(user, empty, "matching")) == (DENIED, None)
+    assert rename(user, empty, "plain") == DENIED
+    assert rename(user, empty, "matching") is None
 
 
 def test_other_account_renames_only_its_own_objects(s3, connect, bucket):
@@ -168,9 +173,13 @@ def test_mv_renames_a_prefix_and_overwrites_only_on_request(s3, empty, mv):
     before = contents(s3, empty)
     code, output = mv("old/", "new", "--dry-run", "--json")
     failed = [entry["source"] for entry in json.loads(output)["objects"] if entry["error"]]
-    assert (code, failed, contents(s3, empty)) == (1, ["old/taken"], before)
+    assert code == 1
+    assert contents(s3, empty) == before
+    assert failed == ["old/taken"]
     code, output = mv("old/", "new/")
-    assert (code, "Renamed 3 objects." in output, "old/taken: the destination" in output) == (1, True, True)
+    assert code == 1
+    assert "Renamed 3 objects." in output
+    assert "old/taken: the destination" in output
     assert mv("old/", "new/", "--overwrite") == (0, "Renamed 1 object.\n")
     renamed = {f"new/{name}": f"old/{name}" for name in ("a b", "a%20b", "é\n", "taken")}
     assert contents(s3, empty) == {**renamed, "older": "older"}
@@ -178,7 +187,9 @@ def test_mv_renames_a_prefix_and_overwrites_only_on_request(s3, empty, mv):
 
 def test_mv_renames_one_object(s3, empty, mv):
     fill(s3, empty, "a/k", "a/key")
-    assert [mv("a", "b")[0], mv("a/k", "a/")[0], mv("a/k", "b/")[0]] == [1, 2, 0]
+    assert mv("a", "b")[0] == 1
+    assert mv("a/k", "a/")[0] == 2
+    assert mv("a/k", "b/")[0] == 0
     assert contents(s3, empty) == {"a/key": "a/key", "b/k": "a/k"}
 
 
@@ -196,13 +207,16 @@ def test_mv_renames_nothing_if_another_server_refuses_the_admin_call(s3, empty, 
 
     fill(s3, empty, "a/k")
     monkeypatch.setattr(Client, "admin", refuse)
-    assert (mv("a/", "b/")[0], contents(s3, empty)) == (2, {"a/k": "a/k"})
+    assert mv("a/", "b/")[0] == 2
+    assert contents(s3, empty) == {"a/k": "a/k"}
 
 
 def test_mv_between_nested_prefixes_renames_nothing_twice(s3, empty, mv, monkeypatch):
     monkeypatch.setattr(S3Calls.list_objects, "__defaults__", ("", "", "", 1, None))  # pages with one object
     fill(s3, empty, "a/a", "a/z")
-    assert [mv("a/", "a/b/", "--overwrite")[0], mv("a/", "a/b/")[0], mv("a/", "a/b/")[0]] == [2, 0, 1]
+    assert mv("a/", "a/b/", "--overwrite")[0] == 2
+    assert mv("a/", "a/b/")[0] == 0
+    assert mv("a/", "a/b/")[0] == 1
     assert contents(s3, empty) == {"a/b/a": "a/a", "a/b/z": "a/z"}
     fill(s3, empty, "a/b/b/z")
     assert [mv("a/b/", "a/", "--overwrite")[0] for _ in range(2)] == [1, 1]

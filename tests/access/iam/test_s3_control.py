@@ -99,7 +99,8 @@ def test_errors_of_s3_control_have_an_outer_element(server):
         reply = client.get("/v20180820/jobs", headers={"x-amz-account-id": ACCOUNT})
         assert ElementTree.fromstring(client.get("/v20180820/jobs").content).tag == "Error"
     root = ElementTree.fromstring(reply.content)
-    assert (root.tag, root.findtext("Error/Code")) == ("ErrorResponse", "AccessDenied")
+    assert root.tag == "ErrorResponse"
+    assert root.findtext("Error/Code") == "AccessDenied"
     assert root.findtext("RequestId") == reply.headers["x-amz-request-id"]
 
 

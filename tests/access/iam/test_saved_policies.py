@@ -72,4 +72,5 @@ def test_invalid_json_is_refused_with_line_and_column(s3, iam, bucket, name, tex
         with pytest.raises(ClientError) as raised:
             put()
         error = raised.value.response["Error"]
-        assert (error["Code"], error["Message"]) == (code, f"Policies must be valid JSON: {message}")
+        assert error["Code"] == code
+        assert error["Message"] == f"Policies must be valid JSON: {message}"

@@ -35,7 +35,8 @@ class Scene:
         self.consumer = consumer
         self.http = http
         self.admin("PUT", "log-level", b'{"level": "debug"}')
-        self.s3, iam = self.client("s3", ADMIN), self.client("iam", ADMIN)
+        self.s3 = self.client("s3", ADMIN)
+        iam = self.client("iam", ADMIN)
         for bucket in ("lake", "logs"):
             self.s3.create_bucket(Bucket=bucket)
         logging = {"LoggingEnabled": {"TargetBucket": "logs", "TargetPrefix": ""}}
@@ -128,7 +129,8 @@ def test_outputs_name_the_user_and_the_session(scene, format):
         assert ' user="alice" ' in lines["log"]
         assert re.findall(' session="(.*?)"', lines["log"]) == ([name] if name else [])
         request = json.loads(lines["requests"])
-        assert (request["user"], request["session"]) == ("alice", name)
+        assert request["user"] == "alice"
+        assert request["session"] == name
         assert lines["access log"].split()[5] == scene.user["Arn"] + suffix
         caller = scene.user["UserId"] if format == "aws" else alice.access_key
         assert json.loads(lines["events"])["Records"][0]["userIdentity"] == {"principalId": caller + suffix}

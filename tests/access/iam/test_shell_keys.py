@@ -22,4 +22,5 @@ def test_command_notes_another_key_of_the_shell_once(
     assert main([*line.format(bucket).split(), "--endpoint", server.url]) == 0
     out, err = capsys.readouterr()
     note = f"using the access key {FIRST.access_key} from BLEEPSTORE_AUTH_ACCESS_KEY, not AWS_ACCESS_KEY_ID"
-    assert (err.count(note), note in out) == (notes, False)
+    assert err.count(note) == notes
+    assert note not in out

@@ -63,7 +63,8 @@ def test_search_uses_only_allowed_listings_and_is_bounded():
     assert Listings(f"{OF_MAC}a", refused=[TYPED]).similar(TYPED) is None
     assert Listings(f"home/{OF_MAC}a", refused=[""]).similar(f"home/{TYPED}") == (f"home/{OF_MAC}",)
     deep = Listings("A/" * 400)
-    assert (deep.similar("a/" * 400) is not None, deep.calls <= MAX_LISTINGS) == (True, True)
+    assert deep.similar("a/" * 400) is not None
+    assert deep.calls <= MAX_LISTINGS
 
 
 @pytest.mark.parametrize(
@@ -89,7 +90,9 @@ def test_printed_command_gives_the_rights_for_the_similar_folder(run, s3, connec
         run("add", name, "--rights", "read-only")
     arguments = ["--for", "2h"] if action == "session" else [name, "--expires", "2h"]
     code, _, notes = run(action, *arguments, "--rights", f"read-only:{bucket}/it's 100%\\,/{TYPED}")
-    assert (code, "no object has the prefix" in notes, "Unicode form" in notes) == (0, True, True)
+    assert code == 0
+    assert "no object has the prefix" in notes
+    assert "Unicode form" in notes
     remedy = notes.rpartition("run: ")[2]
     assert remedy.isascii()
     script = f"bleepstore() {{ shift; printf '%s\\t' \"$@\"; echo; }}; {remedy}"
@@ -97,13 +100,16 @@ def test_printed_command_gives_the_rights_for_the_similar_folder(run, s3, connec
     assert ("--for=2h" if action == "session" else "--expires=") in lines[-1]
     for line in lines:
         code, output, notes = run(*line.split("\t")[:-1])
-        assert (code, "no object" in notes) == (0, False)
+        assert code == 0
+        assert "no object" not in notes
     assert not outcome(connect("s3", pair_in(output)).get_object, Bucket=bucket, Key=key)
 
 
 def test_rights_for_an_existing_folder_get_no_note(run, bucket, name):
     code, _, notes = run("add", name, "--rights", f"read-only:{bucket}/private,read-only:{bucket}/new/")
-    assert (code, notes.count("no object has"), f"prefix {bucket}/new/ yet" in notes) == (0, 1, True)
+    assert code == 0
+    assert notes.count("no object has") == 1
+    assert f"prefix {bucket}/new/ yet" in notes
     assert "did you mean" not in notes
 
 

@@ -111,14 +111,17 @@ def test_unchanged_entries_write_nothing_and_changed_secret_ends_sessions(any_st
     session = store.session(APP)
     documents = store.documents()
     store.start(entry(groups=["team"]), **more)
-    assert (store.put(session), store.documents()) == ("", documents)
+    assert store.put(session) == ""
+    assert store.documents() == documents
     changed = KeyPair("app", "app", "second-secret")
     store.start(entry(changed, groups=["team"]), **more)
     assert store.put(changed) == ""
-    assert (store.put(APP), store.put(session)) == ("403 SignatureDoesNotMatch", "400 InvalidToken")
+    assert store.put(APP) == "403 SignatureDoesNotMatch"
+    assert store.put(session) == "400 InvalidToken"
     if store.key_file.exists():  # otherwise the store cannot know that the secret was another one
         store.start(entry(groups=["team"]), **more)
-        assert (store.put(APP), store.put(session)) == ("", "400 InvalidToken")
+        assert store.put(APP) == ""
+        assert store.put(session) == "400 InvalidToken"
 
 
 @pytest.mark.parametrize(
@@ -137,7 +140,8 @@ def test_removed_right_is_removed_and_right_from_iam_stays(store, granted):
     store.client("iam").attach_user_policy(UserName="app", PolicyArn="arn:aws:iam::aws:policy/read-only")
     assert store.put(APP) == ""
     store.start(entry(), **more)
-    assert (store.put(APP), store.list(APP)) == (DENIED, "")
+    assert store.put(APP) == DENIED
+    assert store.list(APP) == ""
     assert "user app: the configuration grants it no permissions" in store.log
 
 
@@ -145,7 +149,8 @@ def test_changed_managed_policy_gets_a_new_version_and_removed_one_is_logged(sto
     store.start(entry(rights=["some", "read-only:logs"]), policies={"some": allow("s3:PutObject")})
     assert "user app: has permissions for the bucket logs, which does not exist" in store.log
     store.start(entry(rights=["some"]), policies={"some": allow("s3:ListBucket")})
-    assert (store.put(APP), store.list(APP)) == (DENIED, "")
+    assert store.put(APP) == DENIED
+    assert store.list(APP) == ""
     assert store.client("iam").list_policies(Scope="Local")["Policies"][0]["DefaultVersionId"] == "v2"
     store.start(entry())
     assert "policy some: is no longer in the configuration" in store.log
@@ -163,17 +168,20 @@ def test_disabled_key_and_detached_right_stay_and_deleted_user_returns(store):
     assert "the access key app was disabled" in store.log
     iam = store.client("iam")
     iam.update_access_key(UserName="app", AccessKeyId="app", Status="Active")
-    assert (store.put(APP), store.list(APP)) == (DENIED, "")
+    assert store.put(APP) == DENIED
+    assert store.list(APP) == ""
     iam.delete_access_key(UserName="app", AccessKeyId="app")
     store.start(user)
-    assert (store.put(APP), store.list(APP)) == (DENIED, "")
+    assert store.put(APP) == DENIED
+    assert store.list(APP) == ""
     assert "the access key app was deleted, but is still in the configuration" in store.log
     iam = store.client("iam")
     iam.delete_access_key(UserName="app", AccessKeyId="app")
     iam.delete_user_policy(UserName="app", PolicyName="read-only@lake")
     iam.delete_user(UserName="app")
     store.start(user)
-    assert (store.put(APP), store.list(APP)) == ("", "")
+    assert store.put(APP) == ""
+    assert store.list(APP) == ""
 
 
 def test_removed_user_is_logged_and_signs_only_with_a_sealed_secret(any_store):
@@ -195,7 +203,8 @@ def test_lost_key_file_is_repaired_and_sessions_stay(store):
     assert problems(store.server, "user-key-file") == []
     store.start(entry(rights=["read-only"]))
     store.start()  # now only the new seal has the secret
-    assert (store.list(APP), store.list(session)) == ("", "")
+    assert store.list(APP) == ""
+    assert store.list(session) == ""
 
 
 def test_user_from_iam_is_extended_and_its_lost_key_file_is_not_replaced(store):
@@ -205,7 +214,9 @@ def test_user_from_iam_is_extended_and_its_lost_key_file_is_not_replaced(store):
     store.key_file.rename(saved := store.key_file.with_name("saved"))
     store.start(entry(rights=["read-only"]))
     assert "user app: already exists" in store.log
-    assert (store.list(APP), store.list(own), store.key_file.exists()) == ("", UNKNOWN, False)
+    assert store.list(APP) == ""
+    assert store.list(own) == UNKNOWN
+    assert not store.key_file.exists()
     saved.rename(store.key_file)
     assert store.list(own) == ""
 
@@ -218,7 +229,8 @@ def test_key_of_another_user_is_a_problem_until_it_is_removed_there(store):
     problem = wait_for_problem(store.server, "user-key-taken")
     assert "user bob already has it" in problem["text"]
     assert "bleepstore user key bob --remove app" in problem["remedy"]
-    assert (store.list(APP), store.list(bob)) == ("403 SignatureDoesNotMatch", DENIED)
+    assert store.list(APP) == "403 SignatureDoesNotMatch"
+    assert store.list(bob) == DENIED
     store.client("iam").delete_access_key(UserName="bob", AccessKeyId="app")
     wait_until_resolved(store.server, "user-key-taken")
     assert store.list(APP) == ""
@@ -228,10 +240,12 @@ def test_key_follows_its_entry_to_another_name_and_replaced_key_is_removed(any_s
     store = any_store
     store.start(entry(rights=["write-only"]))
     store.start(entry(name="shop", rights=["read-only"]))
-    assert (store.put(APP), store.list(APP)) == (DENIED, "")
+    assert store.put(APP) == DENIED
+    assert store.list(APP) == ""
     new = KeyPair("shop", "new", "second-secret")
     store.start(entry(new, rights=["read-only"]))
-    assert (store.list(APP), store.list(new)) == (UNKNOWN, "")
+    assert store.list(APP) == UNKNOWN
+    assert store.list(new) == ""
     assert "can no longer sign" not in store.log
 
 
@@ -243,7 +257,9 @@ def test_further_keys_have_an_expiry_and_a_policy(store):
         {"access_key": "old", "secret_key": old.secret_key, "expires": "2020-01-31"},
     ]
     store.start(entry(rights=["read-write"], keys=keys))
-    assert (store.put(narrow), store.list(narrow), store.list(old)) == (DENIED, "", UNKNOWN)
+    assert store.put(narrow) == DENIED
+    assert store.list(narrow) == ""
+    assert store.list(old) == UNKNOWN
     assert "the access key old has expired" in store.log
 
 
@@ -261,7 +277,9 @@ def test_key_that_left_its_entry_is_removed_from_the_renamed_user(store):
     store.client("iam").update_user(UserName="app", NewUserName="app-old")
     new = KeyPair("app", "app-2", "second-secret")
     store.start(entry(new, rights=["read-only"]))
-    assert (store.put(APP), store.list(new), store.put(new)) == (UNKNOWN, "", DENIED)
+    assert store.put(APP) == UNKNOWN
+    assert store.list(new) == ""
+    assert store.put(new) == DENIED
 
 
 def test_disabled_key_stays_disabled_in_a_later_entry(store):
@@ -285,4 +303,5 @@ def test_commands_sign_with_a_configured_key_and_say_that_it_returns(store, run,
     assert store.put(pair_in(run("session")[1])) == ""
     for arguments in (("key", "app", "--remove", "spare"), ("remove", "web")):
         code, _, error = run(*arguments)
-        assert (code, "the server will recreate it at the next startup" in error) == (0, True)
+        assert code == 0
+        assert "the server will recreate it at the next startup" in error

@@ -70,7 +70,8 @@ def test_account_with_all_connections_loses_one_to_another_account(tmp_path, htt
             connection.send(head(busy, "GET", "/busy"))
             statuses.append(connection.reply().status)
             assert len(statuses) < 100
-        assert (statuses.count(200), statuses[-1]) == (8, 503)
+        assert statuses.count(200) == 8
+        assert statuses[-1] == 503
         assert quiet.ask("GET", "/quiet").status == 200
 
 

@@ -64,7 +64,8 @@ class Scene:
         self.s3 = connect(server.url, "s3", FIRST)
         self.iam = connect(server.url, "iam", FIRST)
         self.s3.create_bucket(Bucket="busy")
-        self.busy, self.quiet = self._new_user("busy"), self._new_user("quiet")
+        self.busy = self._new_user("busy")
+        self.quiet = self._new_user("quiet")
         self.bystanders = Bystander(server), Bystander(server, self.quiet, "quiet")
 
     def _new_user(self, name):

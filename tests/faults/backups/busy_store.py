@@ -121,7 +121,8 @@ class BusyStore:
             assert reply["Body"].read() == body_of(number, size)
             assert reply["Metadata"] == {"secret-name": f"secret-value-{number}"}
             assert mode_of(reply) == mode
-            assert (reply["ObjectLockMode"], reply["ObjectLockRetainUntilDate"]) == ("COMPLIANCE", UNTIL)
+            assert reply["ObjectLockMode"] == "COMPLIANCE"
+            assert reply["ObjectLockRetainUntilDate"] == UNTIL
             assert reply["ObjectLockLegalHoldStatus"] == ("ON" if number % 2 else "OFF")
         with refused(403, "AccessDenied"):
             s3.delete_object(Bucket=VAULT, Key=key, VersionId=version_id)

@@ -49,9 +49,12 @@ def lose_and_get_back(server, writer):
     writer.s3.delete_object(Bucket="papers", Key=ODD_KEY)
     search = finish(server, "search", bucket="papers", prefix="-")
     (state,) = search["result"]["states"]
-    assert (state["key"], state["size"], state["in_store"]) == (ODD_KEY, 150_000, False)
+    assert state["key"] == ODD_KEY
+    assert state["size"] == 150_000
+    assert state["in_store"] is False
     copy = finish(server, "copy", bucket="papers", key=ODD_KEY, number=state["number"])
-    assert (copy["result"]["complete"], copy["result"]["restored"]) == (True, 1)
+    assert copy["result"]["complete"] is True
+    assert copy["result"]["restored"] == 1
     assert writer.read("papers", ODD_KEY) == b"tax" * 50_000
     return run, search, copy
 
@@ -84,7 +87,8 @@ def test_replies_fit_the_schema_and_nothing_is_replaced_without_overwrite(tmp_pa
         server.s3.put_object(Bucket="papers", Key=ODD_KEY, Body=b"newer")
         jobs.append(refused := finish(server, "copy", bucket="papers", key=ODD_KEY))
         assert [finding["kind"] for finding in refused["result"]["findings"]] == ["exists"]
-        assert (refused["result"]["complete"], server.read("papers", ODD_KEY)) == (False, b"newer")
+        assert refused["result"]["complete"] is False
+        assert server.read("papers", ODD_KEY) == b"newer"
         jobs.append(listing := listed(server))
         assert [backup["number"] for backup in listing["result"]["backups"]] == [2, 1]
         assert call(server, "GET", "backups")["listing"]["id"] == listing["id"]
@@ -110,7 +114,8 @@ def test_failed_child_has_its_reason(tmp_path):
         store.target.rename(tmp_path / "unmounted")
         listing = listed(server)
         for job in (listing, finish(server, "search", bucket="photos"), finish(server, "run")):
-            assert (job["state"], job["result"]) == ("failed", None)
+            assert job["state"] == "failed"
+            assert job["result"] is None
             assert str(store.target) in job["failure"]
 
 
@@ -136,7 +141,8 @@ def test_search_excludes_other_jobs_and_its_cancellation_leaves_nothing(held):
         assert admin_call(held, "POST", f"/backups/files/{path}", content)[0] == 409
     call(held, "DELETE", "backups", "files")
     assert ended(held, "search")["state"] == "cancelled"
-    assert (backup_process(held), has_no_temporary_files(held)) == (None, True)
+    assert backup_process(held) is None
+    assert has_no_temporary_files(held) is True
     for content in (
         {"bucket": "--to=s3:"},
         {"bucket": "a/b"},

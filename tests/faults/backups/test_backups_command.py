@@ -40,12 +40,15 @@ def test_commands_need_only_url_and_key_and_create_nothing(aging):
     words = (aging.url, "--key-file", aging.key)
     head, first, second, total = aging.command("backups", *words)[0].splitlines()
     assert head.split() == ["NUMBER", "TIME", "OBJECTS", "SIZE", "NOTES"]
-    assert (first.split()[0], second.split()[-3:]) == ("1", ["3", "300", "KiB"])
+    assert first.split()[0] == "1"
+    assert second.split()[-3:] == ["3", "300", "KiB"]
     assert total.endswith("2 backups. The last one of each day is kept for 2 days.")
     assert "can be restored. Read its database and 1 file" in aging.command("backups", "check", *words)[0]
     assert files_in(aging.target) == before
     aging.command("backups", "remove", aging.url, 1, *words[1:], "--yes")
-    assert (aging.numbers(), [*Path().iterdir()], aging.data.exists()) == ([2], [], False)
+    assert aging.numbers() == [2]
+    assert [*Path().iterdir()] == []
+    assert not aging.data.exists()
 
 
 @pytest.mark.full
@@ -148,4 +151,5 @@ def test_terminated_check_leaves_no_decrypted_database(store):
     (temporary := store.folder / "tmp").mkdir()
     prelude = f"{TERMINATED}import tempfile; tempfile.tempdir = {str(temporary)!r}\n"
     done = run_command("backups", "check", "--config", store.configure(), env=environment(), prelude=prelude)
-    assert (done.returncode, [*temporary.iterdir()]) == (-signal.SIGTERM, []), done.stderr
+    assert done.returncode == -signal.SIGTERM, done.stderr
+    assert [*temporary.iterdir()] == [], done.stderr

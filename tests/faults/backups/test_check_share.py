@@ -35,4 +35,5 @@ def test_base_above_the_limit_is_read_over_several_days_while_points_expire(agin
     for hours in (0, 1, 23, 1, 23, 1, 23):
         aging.later(hours)
     assert aging.files("bases")[0].stat().st_size > LIMIT
-    assert (1 in aging.numbers(), max(requested.values()) <= LIMIT) == (False, True)
+    assert 1 not in aging.numbers()
+    assert max(requested.values()) <= LIMIT

@@ -32,7 +32,8 @@ def test_missing_backend_fails_config_check_and_backup_but_no_other_command(stor
         assert "s3:// needs the backend aws: pip install" in output.splitlines()[-1]
     assert partial("scrub", store.data)[0] == 0
     status, output = partial("presign", "s3://photos/small", "--endpoint", "http://127.0.0.1:1")
-    assert (status, "aws:" in output) == (0, False), output
+    assert status == 0, output
+    assert "aws:" not in output, output
 
 
 @pytest.mark.ci

@@ -25,5 +25,6 @@ def test_missing_and_shortened_blobs_of_an_unchanged_store_are_sent_again(aging)
         path.write_bytes(path.read_bytes()[:-1])
     old[0].unlink()
     assert "Sent 3 bad files again" in next_day(aging)
-    assert (recorded_runs(aging.data)[-1].checked, findings(aging)) == (aging.now, "")
+    assert recorded_runs(aging.data)[-1].checked == aging.now
+    assert findings(aging) == ""
     aging.run("backups", "check")

@@ -44,7 +44,8 @@ def test_restore_names_the_last_intact_backup_and_its_command_fixes_the_object(a
     assert f"{aging.url} --key-file {aging.key} --missing" in problem.remedy
     assert level(new) < 20
     assert "1 small object repaired" in aging.command(*printed(output, "--missing"))[0]
-    assert (Problems(new).recorded("damaged-object"), level(new)) == ([], 20)
+    assert Problems(new).recorded("damaged-object") == []
+    assert level(new) == 20
     assert aging.objects(new).items() >= FILES.items()
 
 
@@ -57,7 +58,8 @@ def test_missing_fixes_each_kind_of_damage_and_names_the_rest(aging, kind, how):
     for key in ("small", "newer"):
         damage(aging.data, key, how)
     facts = aging.json("restore", aging.data, backup, "--missing", status=1)
-    assert (facts["small_objects"], [one["key"] for one in facts["lacking"]]) == (1, ["newer"])
+    assert facts["small_objects"] == 1
+    assert [one["key"] for one in facts["lacking"]] == ["newer"]
     assert [one.subject for one in Problems(aging.data).recorded("damaged-object")] == ["photos/newer"]
     aging.run("export", aging.data, aging.folder / "out", "--prefix", "small")
     assert (aging.folder / "out/photos/small").read_bytes() == FILES["photos/small"]
@@ -82,7 +84,8 @@ def test_earlier_state_of_a_folder_fixes_what_its_restore_names(aging):
     assert f"photos/small: {state} has the most recent intact copy" in output
     assert len(Problems(new).recorded("damaged-object")) == 2
     aging.command(*printed(output, "--missing"))
-    assert (aging.objects(new), Problems(new).recorded("damaged-object")) == (FILES, [])
+    assert aging.objects(new) == FILES
+    assert Problems(new).recorded("damaged-object") == []
 
 
 @pytest.mark.full

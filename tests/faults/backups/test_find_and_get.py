@@ -42,7 +42,8 @@ def test_deleted_file_is_found_and_is_back_after_one_command(served, monkeypatch
         (70_000, 2, False),
         (5, 1, False),
     ]
-    assert (summary["states"], summary["searched"]) == (2, 3)
+    assert summary["states"] == 2
+    assert summary["searched"] == 3
     assert "1 object (68.4 KiB) restored, from backup 2" in served.get("2026/tax.pdf")
     named = {"Bucket": served.bucket, "Key": "2026/tax.pdf"}
     assert served.s3.head_object(**named).items() >= (headers | {"StorageClass": "STANDARD_IA"}).items()
@@ -76,8 +77,10 @@ def test_find_lists_each_state_once_and_reads_each_base_once(served, monkeypatch
     assert 1 < len(bases) < 6
     assert [one["number"] for one in served.lines("find", "filler/0")[:-1]] == [4]
     progress, *limited, summary = served.lines("find", "a/", "--limit", 2, "--progress")
-    assert (progress["type"], progress["total"]) == ("progress", 6)
-    assert ([one for one in limited if one["type"] == "state"], summary["truncated"]) == (states[:2], True)
+    assert progress["type"] == "progress"
+    assert progress["total"] == 6
+    assert [one for one in limited if one["type"] == "state"] == states[:2]
+    assert summary["truncated"] is True
     served.get("filler/3")  # it compares the hash of the working copy after the later points
     assert served.objects()["filler/3"] == blob_of(3)[:60_000]
 
@@ -151,7 +154,8 @@ def test_overwrite_uses_the_newest_backup_and_names_older_ones(served):
         assert older_backups(output) == {1: (1, 2)}
     assert older_backups(served.get("d/a", "--overwrite")) == {1: (0, 1)}
     *_, note, summary = served.lines("get", "d/", status=1)
-    assert (summary["number"], summary["overwrite_number"]) == (1, 2)
+    assert summary["number"] == 1
+    assert summary["overwrite_number"] == 2
     assert re.search("newer backup 2 .* --number 2", note["message"])
 
 
@@ -230,7 +234,8 @@ def test_unreadable_backup_is_never_skipped_silently(served):
     assert "pass --number 1" in served.get("a", status=2)
     assert not served.objects()
     state, finding, _ = served.lines("find", "a", status=1)
-    assert (state["number"], finding["kind"]) == (1, "unreadable")
+    assert state["number"] == 1
+    assert finding["kind"] == "unreadable"
     served.get("a", "--number", 1)
 
 
@@ -273,7 +278,8 @@ def test_older_version_and_snapshot_are_named_first_and_get_adds_a_version(serve
     assert "as an older version" in first
     assert f"in the snapshot {served.bucket}@monday" in second
     versions = served.s3.list_object_versions(Bucket=served.bucket)
-    assert (len(versions["Versions"]), len(versions["DeleteMarkers"])) == (2, 1)
+    assert len(versions["Versions"]) == 2
+    assert len(versions["DeleteMarkers"]) == 1
 
 
 @pytest.mark.full

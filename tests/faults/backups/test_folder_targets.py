@@ -69,7 +69,8 @@ def test_target_is_not_taken_for_an_ordinary_folder(store, cause, tmp_path, monk
         ("serve", place, "--port", "0"),
     ):
         assert cause in run(*command, status=2), command
-    assert (files_in(store.target), [*current.iterdir()]) == (before, [])
+    assert files_in(store.target) == before
+    assert [*current.iterdir()] == []
 
 
 def test_target_is_not_taken_for_a_plain_backup(store):

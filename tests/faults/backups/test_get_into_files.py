@@ -37,7 +37,8 @@ def test_key_becomes_the_named_file_or_a_file_in_the_named_directory(served, her
     (here / "existing").mkdir()
     for to in ("./a", "../here/b", here / "deep/er/c", "./new/", "./existing", "."):
         summary = served.lines("get", "d/tax", "--to", to)[-1]
-        assert (summary["restored"], summary["bytes"]) == (1, 70_000)
+        assert summary["restored"] == 1
+        assert summary["bytes"] == 70_000
     names = ("a", "b", "deep/er/c", "new/tax", "existing/tax", "tax")
     assert contents(here) == dict.fromkeys(names, blob_of("tax"))
     assert {(here / name).stat().st_mode & 0o777 for name in ("deep", "deep/er", "new")} == {0o700}

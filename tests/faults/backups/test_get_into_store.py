@@ -124,7 +124,8 @@ def test_multipart_object_keeps_its_etag_and_annotations(served):
     s3.put_object_annotation(**named, AnnotationName="note", AnnotationPayload=b"text")
     lose(served, "a")
     served.get("a")
-    assert (served.objects(), s3.head_object(**named)["ETag"]) == ({"a": blob_of(1)}, etag)
+    assert served.objects() == {"a": blob_of(1)}
+    assert s3.head_object(**named)["ETag"] == etag
     assert s3.get_object_annotation(**named, AnnotationName="note")["AnnotationPayload"].read() == b"text"
 
 

@@ -18,7 +18,8 @@ def test_server_logs_resent_files_and_has_a_problem_until_a_check_passes(store):
         problem = wait_for_problem(server, "backup-resent")
         assert "a rule at the target" in problem["text"]
         shown = status_command(server).stdout
-        assert ("is safe" in shown, "compared the names" in shown) == (False, True)
+        assert "is safe" not in shown
+        assert "compared the names" in shown
         run_remedy(problem)
         wait_until_resolved(server)
     assert server.log_lines("Sent 1 bad file again")

@@ -77,7 +77,8 @@ def test_refused_restore_stops_and_continues_with_the_other_files(aging, reads):
     reads.opened = []
     aging.run("restore", new, aging.url)
     assert [name[-32:] for name in reads.opened if name.startswith(("blobs", "bases"))] == [refused]
-    assert (aging.objects(new), Problems(new).recorded()) == (FILES | MORE, [])
+    assert aging.objects(new) == FILES | MORE
+    assert Problems(new).recorded() == []
 
 
 @pytest.mark.parametrize("refused", ["blobs/", "bases/", "points/"])

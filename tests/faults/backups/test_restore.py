@@ -79,7 +79,8 @@ def test_unreadable_newest_backup_is_not_replaced_by_an_older_one(store):
     change(store.target / "points/0000000002", 60)
     for words in ((), ("--at", "0s")):
         new, done = restore(store, *words)
-        assert (done.returncode, new.exists()) == (2, False)
+        assert done.returncode == 2
+        assert not new.exists()
         assert "points/0000000002 was modified" in done.stderr
         assert "--number 1" in done.stderr
     new, done = restore(store, "--number", 1)
@@ -127,7 +128,8 @@ def test_bad_input_is_named_and_creates_nothing(store):
 def test_interrupted_restore_continues_with_a_newer_backup(store):
     store.back_up()
     new, done = restore(store, prelude=BEFORE_DATABASE)
-    assert (done.returncode, (new / "metadata.db").exists()) == (9, False)
+    assert done.returncode == 9
+    assert not (new / "metadata.db").exists()
     store.put(MORE)
     store.back_up()
     assert len(files_read(store, "restore", new, store.url)) == len(MORE)
@@ -138,7 +140,8 @@ def test_interrupted_restore_continues_with_a_newer_backup(store):
 def test_restore_that_was_killed_within_a_file_leaves_no_trace(store):
     store.back_up()
     new, done = restore(store, prelude=WITHIN_BLOB)
-    assert (done.returncode, len([*new.glob("objects/tmp/*")])) == (9, 1)
+    assert done.returncode == 9
+    assert len([*new.glob("objects/tmp/*")]) == 1
     assert restore(store)[1].returncode == 0
     assert not [*new.glob("objects/tmp/*")]
     assert "clean" in run("scrub", new)
@@ -163,7 +166,8 @@ def test_target_that_disappears_ends_the_restore_without_a_store(store):
     away = store.folder / "away"
     action = f"os.rename({str(store.target)!r}, {str(away)!r})"
     new, done = restore(store, prelude=BEFORE_BLOBS.format(action=action))
-    assert (done.returncode, (new / "metadata.db").exists()) == (2, False), done.stdout
+    assert done.returncode == 2, done.stdout
+    assert not (new / "metadata.db").exists(), done.stdout
     away.rename(store.target)
     assert restore(store)[1].returncode == 0
     assert store.objects(new) == FILES
@@ -175,6 +179,9 @@ def test_restore_spreads_files_over_disks_and_prints_json(store):
     (disk := store.folder / "disk").mkdir()
     new, done = restore(store, "--disk", disk, "--verify", "--json")
     facts = json.loads(done.stdout)
-    assert (done.returncode, facts["number"], facts["objects"], facts["intact"]) == (0, 1, 5, True)
+    assert done.returncode == 0
+    assert facts["number"] == 1
+    assert facts["objects"] == 5
+    assert facts["intact"] is True
     assert str(disk) in run("disks", new)
     assert store.objects(new) == FILES | MORE

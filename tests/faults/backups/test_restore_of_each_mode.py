@@ -32,7 +32,8 @@ def fill_and_back_up(server, store):
 
 def check_object(server):
     try:
-        assert (server.start().read("photos", "a"), server.tags("photos", "a")) == (BODY, {"a": "b"})
+        assert server.start().read("photos", "a") == BODY
+        assert server.tags("photos", "a") == {"a": "b"}
     finally:
         server.kill()
 

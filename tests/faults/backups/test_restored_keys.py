@@ -148,7 +148,8 @@ def test_old_backup_brings_back_everything_with_one_printed_command(lost, tmp_pa
     assert restore(lost, tmp_path / "newest")["objects"] == 0
     facts = restore(lost, tmp_path / "new", "--at", lost.time)
     files = {"auth.key_file": tmp_path / "new.key", "encryption.root_key_file": tmp_path / "new.root.key"}
-    assert (facts["number"], facts["key_files"]) == (1, {name: str(path) for name, path in files.items()})
+    assert facts["number"] == 1
+    assert facts["key_files"] == {name: str(path) for name, path in files.items()}
     assert [stat.S_IMODE(path.stat().st_mode) for path in files.values()] == [0o600, 0o600]
     assert not any("root key is not in the backup" in line for line in facts["messages"])
     restored = labels(tmp_path / "new")

@@ -31,7 +31,8 @@ def test_first_run_warns_of_key_and_disk_and_the_second_sends_nothing(store):
     assert f"Keep a copy of the key {store.key}" in first
     assert "on the same disk as the store" in first
     second = store.back_up()
-    assert ("Keep a copy" in second, "has not changed" in second) == (False, True)
+    assert "Keep a copy" not in second
+    assert "has not changed" in second
     assert files_in(store.target) == before
     assert recorded_runs(store.data)[-1].same_disk is True
     written = [*store.data.glob("backups/**/*"), store.data / "backups"]
@@ -55,10 +56,8 @@ def test_ended_needs_no_target(store):
     store.back_up()
     store.target.rename(store.folder / "away")
     assert "have ended" in store.run("backup", store.data, f"{store.url}/", "--ended")
-    assert (recorded_runs(store.data)[-1].place, recorded_runs(store.data)[-1].outcome) == (
-        store.url,
-        "ended",
-    )
+    assert recorded_runs(store.data)[-1].place == store.url
+    assert recorded_runs(store.data)[-1].outcome == "ended"
 
 
 @pytest.mark.full
@@ -92,7 +91,8 @@ def test_restarts_of_the_server_change_nothing(store):
     assert store.json("backup", store.data)["number"] == 2
     keys.unlink()
     result = store.json("backup", store.data)
-    assert (result["unchanged"], result["keys"]) == (True, ["auth.key_file"])
+    assert result["unchanged"] is True
+    assert result["keys"] == ["auth.key_file"]
 
 
 def test_damaged_objects_are_named_and_recorded_until_they_are_intact(store):
@@ -102,7 +102,8 @@ def test_damaged_objects_are_named_and_recorded_until_they_are_intact(store):
     change(store, "UPDATE inline SET crc = crc + 1")
     for _ in range(2):
         output = store.back_up(status=1)
-        assert ("photos/large: " in output, "photos/small: " in output) == (True, True)
+        assert "photos/large: " in output
+        assert "photos/small: " in output
     assert len(points(store)) == 1
     recorded = b"".join(files_in(store.data / "status").values())
     assert b"photos/large cannot be read" in recorded
@@ -159,7 +160,9 @@ def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_b
     store.put({"secret/plain": b"plain"})
     store.environ = {}
     result = store.json("backup", store.data)
-    assert (result["number"], result["keys"], result["missing_keys"]) == (3, ["encryption.root_key"], [])
+    assert result["number"] == 3
+    assert result["keys"] == ["encryption.root_key"]
+    assert result["missing_keys"] == []
     store.section = {"include_keys": False}
     output = store.run("backup", store.data, environ=store.root_key)
     assert "backup 4 " in output
@@ -173,4 +176,6 @@ def test_damaged_data_key_is_named_and_marks_the_backup(encrypted):
     change(encrypted, "UPDATE keys SET wrapped = CAST(substr(wrapped, 1, 20) || zeroblob(48) AS BLOB)")
     assert "is damaged in the store and in this backup" in encrypted.back_up(status=1)
     result = encrypted.json("backup", encrypted.data, status=1)
-    assert (result["number"], result["intact"], len(result["damaged_keys"])) == (2, False, 1)
+    assert result["number"] == 2
+    assert result["intact"] is False
+    assert len(result["damaged_keys"]) == 1

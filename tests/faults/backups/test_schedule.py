@@ -65,7 +65,9 @@ def test_server_backs_up_each_change_and_shows_it(store):
         text = status_command(server).stdout
         metrics = httpx.get(f"{server.url}/_bleepstore/metrics", trust_env=False).text
     target = document["protection"]["target"]
-    assert (target["url"], target["failure"], document["problems"]) == (store.url, None, [])
+    assert target["url"] == store.url
+    assert target["failure"] is None
+    assert document["problems"] == []
     assert target["newest"]["number"] >= 1
     assert document["protection"]["lack"] == "it has one copy, and its backup is on the same disk"
     assert f"{store.url}, every 1 s" in text
@@ -83,7 +85,9 @@ def test_idle_store_needs_no_process_until_the_target_is_due_for_a_look(store):
         wait_for(lambda: target_of(server)["newest"]["current_at"] > first["current_at"])
         store.target.rename(store.folder / "unmounted")
         problem = wait_for_problem(server, "backup-failed")
-        assert (seq_of(server), runs_of(server)[-1].number, store.target.exists()) == (seq, run.number, False)
+        assert seq_of(server) == seq
+        assert runs_of(server)[-1].number == run.number
+        assert not store.target.exists()
         assert runs_of(server, "failed")[0].began - runs_of(server)[-1].finished >= 10_000
         assert "The newest backup there is from" in problem["text"]
         (store.folder / "unmounted").rename(store.target)
@@ -128,7 +132,8 @@ def test_removed_or_changed_target_leaves_no_problem(store):
     with backing_up(store, settings={"backup": unusable}) as server:
         assert "not made a backup there yet" in wait_for_problem(server, "backup-failed")["text"]
         server.restart(backup={})
-        assert (problems(server), "target" in status(server)["protection"]) == ([], False)
+        assert problems(server) == []
+        assert "target" not in status(server)["protection"]
         server.restart(backup=section_of(store))
         wait_for_backup(server)
         assert not problems(server)

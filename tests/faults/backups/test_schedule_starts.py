@@ -113,7 +113,8 @@ def test_application_with_settings_from_code_backs_up_after_a_change_of_folder(s
             await app.stop()
 
     run = asyncio.run(serve())[0]
-    assert (run.failure, run.command.split()[1:4]) == ("", ["backup", str(store.data), store.url])
+    assert run.failure == ""
+    assert run.command.split()[1:4] == ["backup", str(store.data), store.url]
     assert store.objects(store.restore()) == FILES
 
 

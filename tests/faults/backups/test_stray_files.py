@@ -61,7 +61,8 @@ def test_stray_file_is_a_finding_and_changes_neither_numbers_nor_restores(aging,
     assert "can be restored" in aging.run("backups", "check", status=1)
     follow_remedy(aging, output)
     assert "backup 3 has" in aging.later(1)
-    assert (aging.numbers(), aging.files("removed")) == ([1, 2, 3], [])
+    assert aging.numbers() == [1, 2, 3]
+    assert aging.files("removed") == []
 
 
 @pytest.mark.full
@@ -74,7 +75,8 @@ def test_stray_file_stops_pruning_until_it_is_removed_by_its_number(aging):
     assert aging.numbers() == [1, 2, 3, 4, 5, 9999999999]
     aging.run("backups", "remove", 9999999999, "--yes")
     assert "Deleted" in aging.later(1)
-    assert (aging.numbers()[-1], aging.files("removed")) == (6, [])
+    assert aging.numbers()[-1] == 6
+    assert aging.files("removed") == []
 
 
 def test_empty_folder_with_the_next_number_does_not_stop_backups(aging):

@@ -64,7 +64,8 @@ def started_trial(server):
         lambda: all("last round" in tasks().get(name, "") for name in ("garbage", "abandoned", "uploads"))
     )
     assert SENDERS.isdisjoint(tasks())
-    assert (status(server)["trial"], status(server)["problems"]) == (True, [])
+    assert status(server)["trial"] is True
+    assert status(server)["problems"] == []
     assert server.log_lines("this store is a test restore")
     wait_for(lambda: server.log_lines("  trial  "))
     return server
@@ -95,16 +96,19 @@ def test_deletes_in_a_trial_do_not_reach_the_replica(new_server, kind):
     backup = back_up(original, kind)
 
     output = trial.run("restore", then=[*backup, "--trial"])
-    assert ("marked as a test restore" in output, "--take-over" in output) == (True, False)
+    assert "marked as a test restore" in output
+    assert "--take-over" not in output
     started_trial(trial).s3.delete_object(Bucket=bucket, Key="a")
     refused(lambda: put_rules(trial.s3, bucket, rule("far")))
     assert trial.keys(bucket) == ["b"]
 
     output = real.run("restore", then=backup)
-    assert (f"  {bucket} to the target far\n" in output, "--trial" in output) == (True, True)
+    assert f"  {bucket} to the target far\n" in output
+    assert "--trial" in output
     real.start().s3.delete_object(Bucket=bucket, Key="b")
     wait_for(lambda: "b" not in replica.keys(copies))
-    assert ("trial" in status(real), replica.keys(copies)) == (False, ["a"])
+    assert "trial" not in status(real)
+    assert replica.keys(copies) == ["a"]
 
 
 def test_commands_that_are_printed_for_a_trial_do_not_reach_its_original(new_server):
@@ -115,7 +119,8 @@ def test_commands_that_are_printed_for_a_trial_do_not_reach_its_original(new_ser
     original.s3.delete_object(Bucket=bucket, Key="a")
     backup = back_up(original, "url")
     output = trial.run("restore", then=[*backup, "--trial"])
-    assert ("user remove" in output, "--port 0" in output) == (False, True)
+    assert "user remove" not in output
+    assert "--port 0" in output
     find = ("backups", "find", f"s3://{bucket}/a", trial.data, *backup)
     assert "--endpoint URL-OF-THE-TRIAL`" in run(*find, status=1)
     assert f"--endpoint {trial.start().url}`" in run(*find, status=1)
@@ -141,7 +146,8 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
 
     trial.run("restore", then=[*backup, "--trial"])
     assert "rules remove the real files" not in started_trial(trial).log_tail()
-    assert (trial.keys("docs"), trial.read("docs", "07")) == (names, b"content")
+    assert trial.keys("docs") == names
+    assert trial.read("docs", "07") == b"content"
     refused(trial.s3.put_object, Bucket="docs", Key="new", Body=b"new")
     refused(trial.s3.delete_object, Bucket="docs", Key="07")
     refused(trial.s3.abort_multipart_upload, **upload)
@@ -179,7 +185,8 @@ def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
 
     trial.run("restore", then=[*backup, "--trial"])
     trial.run("rescan", then=["--fix"], status=1)
-    assert (started_trial(trial).keys(bucket), trial.read(bucket, "a")) == (["a", "b", "newer"], b"a")
+    assert started_trial(trial).keys(bucket) == ["a", "b", "newer"]
+    assert trial.read(bucket, "a") == b"a"
     refused(trial.s3.put_object, Bucket=bucket, Key="new", Body=b"new")
     refused(trial.s3.delete_object, Bucket=bucket, Key="a")
     refused(trial.s3.copy_object, Bucket=bucket, Key="c", CopySource=f"{bucket}/a")
@@ -226,9 +233,13 @@ def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
         for words in ([], ["--take-over"], [tmp_path / "plain"]):
             assert "is a test restore" in trial.run("backup", then=words, status=2)
         assert "is a test restore" in trial.run("backups", "remove", then=["1", "--yes"], status=2)
-        assert (trial.keys(bucket), trial.rows("SELECT * FROM events")) == (["new", "waiting"], [])
-        assert (trial.stop(), receiver.messages, receiver.heartbeats) == (0, [], [])
-    assert (consumer.arrived(), state_of(place)) == (set(), before)
+        assert trial.keys(bucket) == ["new", "waiting"]
+        assert trial.rows("SELECT * FROM events") == []
+        assert trial.stop() == 0
+        assert receiver.messages == []
+        assert receiver.heartbeats == []
+    assert consumer.arrived() == set()
+    assert state_of(place) == before
 
 
 def test_trial_refuses_a_cluster_and_the_objects_of_its_original(new_server, tmp_path):

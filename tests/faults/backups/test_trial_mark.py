@@ -42,12 +42,15 @@ def test_interrupted_restore_gives_a_trial_if_one_run_had_the_option(store, firs
     store.back_up()
     assert restore(store, *first, prelude=BEFORE_DATABASE)[1].returncode == 9
     new, done = restore(store, *second)
-    assert (done.returncode, "marked as a test restore" in done.stdout, has_row(new)) == (0, True, True)
+    assert done.returncode == 0
+    assert "marked as a test restore" in done.stdout
+    assert has_row(new) is True
 
 
 def test_trial_with_missing_is_refused(store):
     done = restore(store, "--trial", "--missing")[1]
-    assert (done.returncode, "choose one" in done.stderr) == (2, True)
+    assert done.returncode == 2
+    assert "choose one" in done.stderr
 
 
 @pytest.mark.parametrize("lost", ["metadata.db.trial", "metadata.db"])
@@ -125,7 +128,8 @@ def test_backup_of_release_0_2_becomes_a_trial_that_serves(tmp_path):
         run("backup", old.data, tmp_path / "backup")
         new.run("restore", then=[tmp_path / "backup", "--trial"])
         new.start().s3.put_object(Bucket=bucket, Key="b", Body=b"b")
-        assert (new.keys(bucket), level(new.data)) == (["a", "b"], 21)
+        assert new.keys(bucket) == ["a", "b"]
+        assert level(new.data) == 21
         assert "clean" in new.run("scrub")
     finally:
         old.kill()

@@ -37,7 +37,8 @@ def test_changed_file_is_sent_again_and_unused_ones_are_deleted(service, store):
     store.put({"photos/note": b""})
     words = ("backup", store.data, "--config", store.configure())
     done = run_command(*words, env=environment() | store.environ, prelude=NO_GRACE)
-    assert (done.returncode, len(blobs())) == (0, 2), done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert len(blobs()) == 2, done.stdout + done.stderr
     assert [row["number"] for row in store.json("backups")["backups"]] == [2, 3]
     assert store.objects(store.restore("--number", 2)) == FILES | {"photos/new": blob_of(1)}
 

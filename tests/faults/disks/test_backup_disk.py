@@ -49,7 +49,8 @@ def test_new_disk_is_accepted_and_its_empty_mount_point_is_refused(usb, server, 
     rotated.unmount()
     assert "on the same disk as the store" in run("backup", server.data, usb.folder, "--allow-unmounted")
     protection = status(server)["protection"]
-    assert (protection["backup"]["same_disk"], protection["backup_elsewhere"]["same_disk"]) == (True, False)
+    assert protection["backup"]["same_disk"] is True
+    assert protection["backup_elsewhere"]["same_disk"] is False
 
 
 @pytest.mark.full

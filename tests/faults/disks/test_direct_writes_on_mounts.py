@@ -62,7 +62,8 @@ def test_direct_write_to_full_disk_gives_507_and_leaves_nothing(loop_disk, start
     for style in STYLES:
         before = counters.failed_direct_writes()
         answer = style.put(client, "/files/large", bytes(25 * MB))
-        assert (answer.status, answer.code) == (507, "InsufficientStorage")
+        assert answer.status == 507
+        assert answer.code == "InsufficientStorage"
         assert counters.failed_direct_writes() == before + 1
         wait_for(lambda: not any((root_of(server) / "tmp").iterdir()))
     assert files_on(root_of(server)) == set()
@@ -77,7 +78,9 @@ def test_uploads_use_page_cache_if_file_system_refuses_direct_writes(ramfs, star
     assert metric(client) == 0
     for style in STYLES:
         check_round_trip(client, style, content("kept", 2 * MB))
-    assert (counters.direct_writes(), len(server.log_lines(REFUSAL)), metric(client)) == (before, 1, 0)
+    assert counters.direct_writes() == before
+    assert len(server.log_lines(REFUSAL)) == 1
+    assert metric(client) == 0
 
 
 @pytest.mark.full

@@ -62,7 +62,9 @@ def writing_to(disk, *others):
 
 def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
     (only,) = json.loads(disks(server, "--json").stdout)["disks"]
-    assert (only["path"], only["state"], only["missing"]) == (str(root_of(server)), "active", False)
+    assert only["path"] == str(root_of(server))
+    assert only["state"] == "active"
+    assert only["missing"] is False
     (tmp_path / "second").mkdir()
     done = disks(server, "add", "second/", cwd=tmp_path)
     assert "adds no space" in done.stderr
@@ -73,7 +75,8 @@ def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
     (tmp_path / "second").rename(tmp_path / "away")
     assert server.stop() == 0
     done = run_command("disks", "data", cwd=tmp_path)
-    assert (done.returncode, done.stdout.splitlines()[2].endswith("missing: is not mounted")) == (1, True)
+    assert done.returncode == 1
+    assert done.stdout.splitlines()[2].endswith("missing: is not mounted")
 
 
 @pytest.mark.full

@@ -148,7 +148,8 @@ def test_full_node_of_an_earlier_release_is_passed_over(loop_disk, tmp_path):
         assert files_on(root_of(old))
         wait_for(lambda: copies(*map(root_of, nodes)).keys() <= {2, 3}, "two copies of each file", PATIENCE)
         read_all(old, sizes)
-        assert [second.tracebacks, third.tracebacks] == [[], []]
+        assert second.tracebacks == []
+        assert third.tracebacks == []
 
 
 def drain_root(node, disk):

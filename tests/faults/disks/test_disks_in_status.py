@@ -135,7 +135,8 @@ def test_missing_disk_is_shown_everywhere_until_it_is_back(server, tmp_path):
 
     away = disk.rename(tmp_path / "away")
     problem = wait_for_problem(server, "disk-missing")
-    assert (problem["subject"], problem["severity"]) == (str(disk), "critical")
+    assert problem["subject"] == str(disk)
+    assert problem["severity"] == "critical"
     assert problem["text"].startswith(f"The disk {disk} is not mounted.")
     assert f"`bleepstore disks forget {server.data} {disk} --config " in problem["remedy"]
     assert get(server, "/_bleepstore/health/ready").status_code == 200
@@ -172,7 +173,8 @@ def test_absent_drained_disk_is_not_a_problem(server, tmp_path):
         write_list(root_of(server), [first, replace(second, state="drained")])
     disk.rename(tmp_path / "away")
     result = status_command(server)
-    assert (result.returncode, row(result.stdout, disk)) == (0, f"{disk} - - drained")
+    assert result.returncode == 0
+    assert row(result.stdout, disk) == f"{disk} - - drained"
     assert f'present{{path="{disk}"}}' not in metrics(server)
 
 

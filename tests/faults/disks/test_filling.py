@@ -207,7 +207,8 @@ def test_upload_continues_on_other_disk_when_another_program_takes_the_space(sta
     with S3Client(store.server.port) as client:
         assert client.ask("PUT", "/files/large", body(), {"Content-Length": str(len(data))}).status == 200
         assert client.ask("GET", "/files/large").body == data
-    assert (len(files_on(root_of(store.server))), files_on(second)) == (1, set())
+    assert len(files_on(root_of(store.server))) == 1
+    assert files_on(second) == set()
     assert not list((second / "tmp").iterdir())
     assert counters.direct_writes() > before
 
@@ -231,5 +232,6 @@ def test_writes_go_to_other_disk_if_least_full_one_takes_no_more_files(start, sp
     assert store.write("before", 100_000)
     spoil(second)
     assert all(store.write(f"after/{number}", 100_000) for number in range(5))
-    assert (len(files_on(root_of(store.server))), len(files_on(second))) == (5, 1)
+    assert len(files_on(root_of(store.server))) == 5
+    assert len(files_on(second)) == 1
     assert all(map(store.is_intact, store.digests))

@@ -64,7 +64,8 @@ def test_restore_missing_fixes_damage_and_lists_the_objects_that_the_backup_lack
         store.file(key, store.root).unlink()
     store.scrub()
     outcome = json.loads(store.run("restore", store.backup, "--missing", "--json", code=1))
-    assert (outcome["files"], {one["key"] for one in outcome["lacking"]}) == (2, {"newer", "bad-copy"})
+    assert outcome["files"] == 2
+    assert {one["key"] for one in outcome["lacking"]} == {"newer", "bad-copy"}
     assert store.problems() == {"photos/newer", "photos/bad-copy"}
     assert store.blob("bad-copy") not in store.files()
     assert store.file("a", store.root).stat().st_ino == good.st_ino

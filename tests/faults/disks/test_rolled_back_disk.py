@@ -97,7 +97,8 @@ def test_search_waits_for_another_missing_disk_also_after_a_restart(store):
     with unmounted(store.disks["c"]):
         for _ in range(2):
             problem = wait_for_problem(store.server.start(), "disk-unchecked")
-            assert (problem["subject"], problem["severity"]) == (str(disk), "critical")
+            assert problem["subject"] == str(disk)
+            assert problem["severity"] == "critical"
             assert "is waiting for a missing disk" in problem["text"]
             assert not store.problems()
             store.server.stop()

@@ -64,8 +64,11 @@ def test_scrub_with_a_missing_disk_counts_its_files_and_is_not_complete(store):
     with unmounted(store.disks["b"]):
         (finding,), summary = store.scrub("--quarantine", "--trash")
         assert "1 missing-disk, 2 blobs not checked" in store.run("scrub", "--quick", code=1)
-    assert (finding["kind"], finding["blob"]) == ("missing-disk", str(store.disks["b"]))
-    assert (summary["blobs"], summary["unchecked"], summary["missing"]) == (2, 2, 0)
+    assert finding["kind"] == "missing-disk"
+    assert finding["blob"] == str(store.disks["b"])
+    assert summary["blobs"] == 2
+    assert summary["unchecked"] == 2
+    assert summary["missing"] == 0
     assert not (store.root / "scrubbed").exists()
     assert store.problems() == {"photos/b"}
 

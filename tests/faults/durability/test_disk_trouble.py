@@ -152,7 +152,8 @@ def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faul
             assert refusal(store.put(key, SMALL)) == FULL
         assert refusal(store.delete("large")) == FULL
         assert refusal(store.client.ask("POST", "/kept/large?uploads")) == FULL
-        assert (store.get("large").status, store.get("small").status) == (200, 200)
+        assert store.get("large").status == 200
+        assert store.get("small").status == 200
     assert store.client.address == address
     store.end()
 
@@ -230,7 +231,9 @@ def emptied(directory: Path, *, restart: bool) -> None:
             document = f"<Delete><Quiet>true</Quiet>{names}</Delete>".encode()
             digest = base64.b64encode(hashlib.md5(document).digest()).decode()
             answer = client.ask("POST", "/kept?delete", document, {"Content-MD5": digest})
-            assert (answer.status, answer.code, b"<Error>" in answer.body) == (200, "", False)
+            assert answer.status == 200
+            assert answer.code == ""
+            assert b"<Error>" not in answer.body
         for key in stored[-100:]:
             assert client.ask("DELETE", f"/kept/{key}").status == 204
         # The spare pages of the database and its log can keep 16 MiB each, and the reserve 8 MiB.
@@ -341,7 +344,8 @@ def test_a_folder_that_takes_no_files_spoils_large_objects_only(
     with faults.failing(makes=number):
         assert refusal(store.put("large", LARGE + 1)) == FAILED
         assert store.put("small", SMALL + 1).status == 200
-        assert (store.get("large").status, store.get("small").status) == (200, 200)
+        assert store.get("large").status == 200
+        assert store.get("small").status == 200
     store.end()
 
 
@@ -365,7 +369,8 @@ def test_a_commit_that_fails_makes_metadata_read_only_until_the_disk_works(
         assert store.health() == (200, 503)
         assert refusal(store.put("other", SMALL)) == BUSY
         assert refusal(store.delete("large")) == BUSY
-        assert (store.get("large").status, store.get("small").status) == (200, 200)
+        assert store.get("large").status == 200
+        assert store.get("small").status == 200
     wait_for(lambda: store.health() == (200, 200))
     assert store.put("other", SMALL).status == 200
     store.end()

@@ -67,7 +67,8 @@ def test_each_write_can_fail_and_direct_ones_are_counted(tmp_path, root):
     assert run(root, faults.environment) == [0] * 2 * CALLS
     with faults.failing(writes=errno.ENOSPC):
         assert run(root, faults.environment) == [errno.ENOSPC] * 2 * CALLS
-    assert (faults.direct_writes(), faults.failed_direct_writes()) == (CALLS, CALLS)
+    assert faults.direct_writes() == CALLS
+    assert faults.failed_direct_writes() == CALLS
 
 
 def test_trace_has_each_write_and_whether_it_was_direct(tmp_path, root):

@@ -136,7 +136,9 @@ def test_headers_stay_in_the_row_without_extended_attributes(mounts, share, serv
     for step in (lambda: None, lambda: (share / BUCKET / "a/k").chmod(0o600), server.restart):
         step()
         found = server.s3.head_object(Bucket=BUCKET, Key="a/k")
-        assert (found["ContentType"], found["Metadata"], found["ETag"]) == ("a/b", {"m": "1"}, etag)
+        assert found["ContentType"] == "a/b"
+        assert found["Metadata"] == {"m": "1"}
+        assert found["ETag"] == etag
     server.s3.delete_object(Bucket=BUCKET, Key="a/k")
     assert not (share / BUCKET / "a").exists()
 
@@ -182,10 +184,8 @@ def test_unmounted_folder_keeps_its_rows_and_gets_no_files(mounts, share, serve,
         if server.process is None:
             server.start()
         wait_for_keys(server, "m/a/ours", "m/parts", "m/theirs")
-        assert (server.read(BUCKET, "m/a/ours"), server.tags(BUCKET, "m/a/ours")) == (
-            b"ours",
-            {"kept": "yes"},
-        )
+        assert server.read(BUCKET, "m/a/ours") == b"ours"
+        assert server.tags(BUCKET, "m/a/ours") == {"kept": "yes"}
 
     mounts.unmount(point)
     check_unmounted()
@@ -248,7 +248,8 @@ def test_unreadable_files_and_folders_keep_their_rows_and_their_bytes(share, ser
     statuses = [status_of(call, Key="closed/k") for call in (s3.get_object, s3.put_object, s3.delete_object)]
     assert [*statuses, status_of(s3.get_object, Key="secret")] == [403] * 4
     (folder / "closed").chmod(0o755)
-    assert (server.read(BUCKET, "closed/k"), server.tags(BUCKET, "closed/k")) == (b"content", {"a": "b"})
+    assert server.read(BUCKET, "closed/k") == b"content"
+    assert server.tags(BUCKET, "closed/k") == {"a": "b"}
 
 
 def test_replaced_file_of_another_user_gives_no_new_rights_to_the_group(share, serve):
@@ -258,7 +259,9 @@ def test_replaced_file_of_another_user_gives_no_new_rights_to_the_group(share, s
     server = serve(prelude=WITHOUT_PRIVILEGES)
     wait_for_keys(server, "k", "sticky/k")
     server.s3.put_object(Bucket=BUCKET, Key="k", Body=b"new")
-    assert (path.read_bytes(), path.stat().st_uid, path.stat().st_mode & 0o777) == (b"new", 0, 0o644)
+    assert path.read_bytes() == b"new"
+    assert path.stat().st_uid == 0
+    assert path.stat().st_mode & 0o777 == 0o644
     assert status_of(server.s3.put_object, Key="sticky/k") == 403
     assert sticky.read_bytes() == b"content"
     assert not list((share / BUCKET / ".bleepstore-tmp").iterdir())

@@ -32,7 +32,9 @@ def test_intact_store_refuses_denied_requests_and_deletes_due_objects(flips: Fli
         ("/versions?versions", b"tmp/key</Key><VersionId>null", b"null-is-old</Key><VersionId>null"),
     ):
         before, after = (answers[Request("GET", listing)].body for answers in (right.before, right.after))
-        assert (due in before, due in after, kept in after) == (True, False, True)
+        assert due in before
+        assert due not in after
+        assert kept in after
     assert right.removal.status == 200
     assert "current" in flips.places.with_interior & flips.places.with_overflow
 

@@ -68,7 +68,8 @@ def test_longest_values_leave_room_for_the_key(server):
 def test_parts_are_labelled_also_a_short_last_one(server):
     upload_in_parts(server, "photos", "parts", [content(5 * MIB), b"end"], "s3")
     first, last = sorted(labels_of(server, "parts"), key=lambda label: label.part)
-    assert (first.part.number, last.part.number) == (1, 2)
+    assert first.part.number == 1
+    assert last.part.number == 2
     assert first.part.upload == last.part.upload
     assert first.encryption == last.encryption is not None
 
@@ -77,7 +78,8 @@ def test_copy_that_writes_is_labelled(server):
     server.s3.put_object(Bucket="photos", Key="source", Body=LARGE, ContentType="a/b")
     server.s3.copy_object(Bucket="photos", Key="copy", CopySource="photos/source", **MODES["kms"])
     (label,) = labels_of(server, "copy")
-    assert (label.content_type, label.encryption.algorithm) == ("a/b", "aws:kms")
+    assert label.content_type == "a/b"
+    assert label.encryption.algorithm == "aws:kms"
 
 
 def test_form_upload_is_labelled(server):

@@ -119,7 +119,8 @@ def test_files_after_the_backup_get_their_names_in_all_modes(start, tmp_path):
     assert len(store.keys()) == 6
     for mode in ("s3", "kms", "customer"):
         reply = store.s3.get_object(Bucket=FOUND, Key=f"photos/{mode}", **to_read(mode))
-        assert (reply["Body"].read(), reply["ContentType"]) == (RANDOM, "image/png")
+        assert reply["Body"].read() == RANDOM
+        assert reply["ContentType"] == "image/png"
         assert (reply["ETag"].strip('"') == hashlib.md5(RANDOM).hexdigest()) == (mode == "s3")
         assert store.read(FOUND, f"photos/{mode}-parts", **to_read(mode)) == b"".join(PARTS)
     with refused(400, "InvalidRequest"):
@@ -201,7 +202,8 @@ def test_completed_upload_without_its_last_file_is_incomplete(start):
     store.salvage()
     cut, whole = store.contents().items()
     assert whole == ("photos/whole", b"".join(PARTS))
-    assert (cut[0].split("/", 2)[2], cut[1]) == ("parts-1-2/photos/cut", PARTS[0] + PARTS[1])
+    assert cut[0].split("/", 2)[2] == "parts-1-2/photos/cut"
+    assert cut[1] == PARTS[0] + PARTS[1]
 
 
 @pytest.mark.ci

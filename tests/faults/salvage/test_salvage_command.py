@@ -156,14 +156,16 @@ def test_running_server_used_directory_and_foreign_backup_are_refused(
     assert "is in use by a BleepStore server" in salvage(old, new, status=2)
     old.stop()
     inside = run_command("salvage", data(old), data(old) / "new")
-    assert (inside.returncode, "is inside" in inside.stderr) == (2, True)
+    assert inside.returncode == 2
+    assert "is inside" in inside.stderr
     assert "holds no finished backup" in salvage(old, new, "--backup", old.directory, status=2)
     assert not data(new).exists()
     new.start().stop()
     assert "is not empty" in salvage(old, new, status=2)
     assert run_command("backup", data(new), new.directory / "backup").returncode == 0
     foreign = run_command("salvage", data(old), old.directory / "third", "--backup", new.directory / "backup")
-    assert (foreign.returncode, "belongs to another store" in foreign.stderr) == (2, True)
+    assert foreign.returncode == 2
+    assert "belongs to another store" in foreign.stderr
 
 
 @pytest.mark.parametrize("failure", [OSError(errno.ENOSPC, "No space left on device"), KeyboardInterrupt()])
@@ -213,7 +215,8 @@ def test_schema_with_invalid_text_is_refused_and_salvaged(old: ServerProcess, ne
     flip_bit(database, database.read_bytes().index(b"CREATE TABLE buckets") + 7, 7)
     for command in (["serve", data(old), "--port", "0"], ["scrub", data(old)]):
         done = run_command(*command)
-        assert (done.returncode, "bleepstore salvage" in done.stderr) == (2, True), done.stderr
+        assert done.returncode == 2, done.stderr
+        assert "bleepstore salvage" in done.stderr, done.stderr
     salvage(old, new, status=0)
     assert read_all(new.start()) == OBJECTS
 

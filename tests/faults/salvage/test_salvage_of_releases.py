@@ -51,5 +51,6 @@ def test_store_with_all_features_reads_the_same_after_salvage(tmp_path: Path) ->
         facts = stored_facts(store.server, store.manifest)
     recorded = {name: value for name, value in store.manifest["state"].items() if name != "jobs"}
     comparison = compare(recorded, facts)
-    assert (comparison.lost, comparison.wider) == ([], set())
+    assert comparison.lost == []
+    assert comparison.wider == set()
     assert comparison.compared >= 4000

@@ -54,7 +54,9 @@ class Salvage:
 
         async def read(store):
             found = await store.metadata.copy_reads.snapshot(await store.bucket(source), name)
-            assert (found.state, found.origin.source, found.origin.name) == ("ready", source, name)
+            assert found.state == "ready"
+            assert found.origin.source == source
+            assert found.origin.name == name
             return await store.read(found.bucket.name)
 
         return on_store(self.new, read)
@@ -168,7 +170,8 @@ def test_fork_that_was_finished_after_the_backup_is_kept_if_it_has_its_own_rows(
         *NAMES, "bucket_copies", "bucket_copies_seals", *([] if has_rows else ["current", "current_seals"])
     )
     salvage.run()
-    assert ("trial" in salvage.names, "trial@" in salvage.names) == (has_rows, False)
+    assert ("trial" in salvage.names) == has_rows
+    assert "trial@" not in salvage.names
     assert salvage.snapshot() == OLD
 
 

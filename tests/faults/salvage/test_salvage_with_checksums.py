@@ -249,7 +249,8 @@ def test_versions_that_have_moved_since_the_backup_are_certain(tmp_path: Path) -
         flip(data / "metadata.db", table, version["ETag"].strip('"'), TWO_BITS)
     assert run("salvage", data, tmp_path / "new", "--backup", backup).count("is taken from the backup") == 2
     after = all_rows(tmp_path / "new" / "metadata.db")
-    assert (after["current"], after["history"]) == (before["current"], before["history"])
+    assert after["current"] == before["current"]
+    assert after["history"] == before["history"]
 
 
 @pytest.mark.full

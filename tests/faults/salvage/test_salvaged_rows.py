@@ -105,7 +105,8 @@ def test_scrub_reports_rows_that_cannot_give_their_bytes(
 ) -> None:
     change(salvage.database, statement, with_checksums=False)
     done = run_command("scrub", salvage.data)
-    assert (done.returncode, finding in done.stdout) == (1, True), done.stdout + done.stderr
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert finding in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.full

@@ -155,7 +155,8 @@ def read(s3: Any, key: str, **options: str) -> bytes | None:
 def test_store_in_order_is_clean(store: Store) -> None:
     before = store.blobs()
     code, findings, summary = store.scrub("--quarantine", "--trash")
-    assert (code, findings) == (0, [])
+    assert code == 0
+    assert findings == []
     assert summary == {
         "blobs": 4,
         "blob_bytes": 100 * KIB + 3 * MIB + 7 + 10 * MIB,
@@ -166,7 +167,8 @@ def test_store_in_order_is_clean(store: Store) -> None:
     }
     assert store.blobs() == before
     done = store.run()
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert re.fullmatch(
         r"scrubbed 4 blobs \(13\.1 MiB\) and 1 inline object \(0\.0 MiB\): clean\n", done.stdout
     )
@@ -187,8 +189,12 @@ def test_damaged_blob_is_found_and_told_with_its_objects(store: Store, harm: str
     }
     harms[harm]()
     code, findings, summary = store.scrub()
-    assert (code, len(findings), summary["damaged"]) == (1, 1, 1)
-    assert (findings[0]["kind"], findings[0]["blob"], findings[0]["moved"]) == ("damaged", blob.name, None)
+    assert code == 1
+    assert len(findings) == 1
+    assert summary["damaged"] == 1
+    assert findings[0]["kind"] == "damaged"
+    assert findings[0]["blob"] == blob.name
+    assert findings[0]["moved"] is None
     held = [(holder["bucket"], holder["key"]) for holder in findings[0]["holders"]]
     assert held == [(BUCKET, "copy\nof one"), (BUCKET, "one")]
     assert blob.exists()
@@ -207,9 +213,11 @@ def test_damaged_file_is_never_read_and_stays_in_quarantine(store: Store) -> Non
     assert read(store.s3, "large", Range="bytes=0-9") == body_of("large", 3 * MIB + 7)[:10]
     store.server.stop()
     code, (finding,), _ = store.scrub("--quarantine")
-    assert (code, finding["moved"]) == (1, f"quarantine/{blob.name}")
+    assert code == 1
+    assert finding["moved"] == f"quarantine/{blob.name}"
     moved = store.objects / finding["moved"]
-    assert (moved.stat().st_size, blob.exists()) == (len(whole), False)
+    assert not blob.exists()
+    assert moved.stat().st_size == len(whole)
     store.server.start()
     for options in ({}, {"Range": "bytes=0-9"}):
         assert read(store.s3, "large", **options) is None
@@ -217,7 +225,9 @@ def test_damaged_file_is_never_read_and_stays_in_quarantine(store: Store) -> Non
     assert read(store.s3, "one") == body_of("one", 100 * KIB)
     store.server.stop()
     code, (finding,), _ = store.scrub("--quarantine")
-    assert (code, finding["kind"], finding["blob"]) == (1, "missing", blob.name)
+    assert code == 1
+    assert finding["kind"] == "missing"
+    assert finding["blob"] == blob.name
     blob.write_bytes(whole)
     assert store.scrub()[:2] == (0, [])
     assert moved.exists()
@@ -230,7 +240,9 @@ def test_missing_blob_is_told_with_the_object_it_is_a_part_of(store: Store) -> N
     part.unlink()
     for options in ([], ["--quick"]):
         code, (finding,), summary = store.scrub(*options)
-        assert (code, finding["kind"], finding["blob"]) == (1, "missing", part.name)
+        assert code == 1
+        assert finding["kind"] == "missing"
+        assert finding["blob"] == part.name
         assert [holder["key"] for holder in finding["holders"]] == ["parts"]
         assert summary["missing"] == 1
 
@@ -242,7 +254,8 @@ def test_damaged_inline_object_is_found_and_never_read(store: Store, change: str
     database.commit()
     database.close()
     code, (finding,), _ = store.scrub()
-    assert (code, finding["kind"]) == (1, "damaged")
+    assert code == 1
+    assert finding["kind"] == "damaged"
     assert [holder["key"] for holder in finding["holders"]] == ["inline"]
     store.server.start()
     assert read(store.s3, "inline") is None
@@ -287,7 +300,8 @@ def test_blobs_of_rows_that_were_lost_come_back_with_them(store: Store) -> None:
     blob = store.blob_of("newer")
     database.write_bytes(older)
     _, (finding,), _ = store.scrub("--trash")
-    assert (finding["blob"], finding["moved"]) == (blob.name, f"trash/{blob.name}")
+    assert finding["blob"] == blob.name
+    assert finding["moved"] == f"trash/{blob.name}"
     database.write_bytes(newer)
     assert [one["kind"] for one in store.scrub()[1]] == ["missing"]
     (store.objects / finding["moved"]).rename(blob)
@@ -320,7 +334,8 @@ def test_scrub_of_a_folder_without_a_store_creates_none(store: Store, tmp_path: 
     for place in (tmp_path / "nowhere", tmp_path):
         line = [*command(), "scrub", str(place)]
         done = subprocess.run(line, capture_output=True, text=True, env=environment(), cwd=tmp_path)
-        assert (done.returncode, done.stdout) == (2, "")
+        assert done.returncode == 2
+        assert done.stdout == ""
         assert done.stderr == f"bleepstore: {place}/metadata.db: {NO_STORE}\n"
     assert not (tmp_path / "nowhere").exists()
     assert list((tmp_path / "objects").iterdir()) == []
@@ -336,7 +351,8 @@ def test_damaged_metadata_is_a_finding_that_names_salvage(store: Store) -> None:
         file.seek((page - 1) * size)
         file.write(b"\xa5" * size)
     done = store.run("--trash", "--quarantine")
-    assert (done.returncode, done.stderr) == (1, "")
+    assert done.returncode == 1
+    assert done.stderr == ""
     assert re.match(r"damaged metadata: .*bleepstore salvage", done.stdout)
     assert not (store.objects / "trash").exists()
 

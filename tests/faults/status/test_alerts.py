@@ -47,7 +47,8 @@ def test_problem_and_its_end_are_sent_once_and_stop_the_heartbeat(server, receiv
     heartbeats = len(receiver.heartbeats)
     problems.record(OTHER)
     wait_for(lambda: receiver.events("other"))
-    assert (receiver.events("loss"), len(receiver.heartbeats)) == (["began"], heartbeats)
+    assert receiver.events("loss") == ["began"]
+    assert len(receiver.heartbeats) == heartbeats
     problems.resolve("loss")
     problems.resolve("other")
     wait_for(lambda: receiver.events("loss") == ["began", "ended"] and len(receiver.heartbeats) > heartbeats)

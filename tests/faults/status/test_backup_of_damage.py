@@ -148,7 +148,8 @@ def test_damaged_new_version_does_not_remove_the_good_one(store, damage):
     assert store.exported(earlier) == {"key": good}
     store.put("key", good)
     store.back_up()
-    assert (status(store)["safe"], status(store)["last_backup"] > first) == (True, True)
+    assert status(store)["safe"] is True
+    assert status(store)["last_backup"] > first
 
 
 def test_verify_replaces_a_copy_only_with_an_intact_file(store):

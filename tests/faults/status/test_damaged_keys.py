@@ -135,7 +135,8 @@ def test_damaged_key_is_found_and_the_backup_fixes_it(new_store, has_root_key):
     assert forms(new) == good
     problem, failed_backup = problems(store.start())
     assert failed_backup["kind"] == "backup-failed"
-    assert (problem["kind"], "--missing" in problem["remedy"]) == ("damaged-key", True)
+    assert problem["kind"] == "damaged-key"
+    assert "--missing" in problem["remedy"]
     with pytest.raises(ClientError):
         store.read("bucket", "small")
     assert "was restored" in run("restore", store.data, store.folder, "--missing")

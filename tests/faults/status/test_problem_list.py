@@ -60,11 +60,14 @@ def test_status_of_healthy_server_has_no_problems_and_has_size_and_space(server)
         server.client(account).create_bucket(Bucket=bucket)
         server.client(account).put_object(Bucket=bucket, Key="key", Body=b"12345")
     result = status_command(server)
-    assert (result.returncode, result.stderr) == (0, "")
+    assert result.returncode == 0
+    assert result.stderr == ""
     assert result.stdout.startswith("The store has no problems, but it has one copy and no backup.")
     assert "2 objects, 10 B" in result.stdout
     document = json.loads(status_command(server, "--json").stdout)
-    assert (document["safe"], document["problems"], document["last_backup"]) == (True, [], None)
+    assert document["safe"] is True
+    assert document["problems"] == []
+    assert document["last_backup"] is None
     assert 0 < document["nodes"][0]["disk_free_bytes"] < document["nodes"][0]["disk_bytes"]
     assert gauge(server) == ['bleepstore_problems{kind="",node="",severity=""} 0.0']
 
@@ -104,7 +107,8 @@ def test_loss_stays_over_a_restart_until_it_is_acknowledged(server, records):
     with pytest.raises(CommandFailed, match="NoSuchProblem"):
         acknowledge(server, "unknown")
     result = status_command(server, "--acknowledge", "all")
-    assert (result.returncode, result.stderr) == (1, "bleepstore: acknowledged: lost-letters:a/b\n")
+    assert result.returncode == 1
+    assert result.stderr == "bleepstore: acknowledged: lost-letters:a/b\n"
     assert [problem["id"] for problem in problems(server)] == [DAMAGE.kind]
 
 
@@ -128,7 +132,8 @@ def test_status_is_refused_to_other_accounts_and_wrong_keys(server):
             call(server, method, "status", *path, content=content)
     server.accounts = (Account("bleepstore", "a-wrong-secret"),)
     result = status_command(server)
-    assert (result.returncode, result.stdout) == (2, "")
+    assert result.returncode == 2
+    assert result.stdout == ""
 
 
 def test_another_worker_keeps_the_list_when_the_writer_dies(server, records):

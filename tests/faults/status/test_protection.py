@@ -95,11 +95,13 @@ def test_failed_backup_is_a_problem_until_its_remedy_has_run(server, tmp_path):
     (folder / "notes.json.new").mkdir()
     run("backup", server.data, folder, status=2)
     (problem,) = problems(server)
-    assert (problem["id"], "notes.json.new" in problem["text"]) == (f"backup-failed:{folder}", True)
+    assert problem["id"] == f"backup-failed:{folder}"
+    assert "notes.json.new" in problem["text"]
     (folder / "notes.json.new").rmdir()
     follow(problem, 0)
     document = status(server)
-    assert (document["safe"], document["protected"]) == (True, False)
+    assert document["safe"] is True
+    assert document["protected"] is False
     assert document["protection"]["backup"]["place"] == str(folder)
 
 
@@ -115,7 +117,8 @@ def test_overdue_backup_is_a_problem_until_backups_have_ended(server, tmp_path):
     assert str(tmp_path / "backup") in run("backup", server.data, "mistyped", "--ended", status=2)
     follow(problem, 1)
     document = status(server)
-    assert (document["safe"], document["protected"]) == (True, False)
+    assert document["safe"] is True
+    assert document["protected"] is False
     assert document["protection"]["backup"]["ended"]
 
 
@@ -126,7 +129,9 @@ def test_overdue_backup_is_a_problem_until_backups_have_ended(server, tmp_path):
 def test_backup_to_an_address_creates_nothing_and_is_a_problem(server, tmp_path, address):
     (cwd := tmp_path / "cwd").mkdir()
     done = run_command("backup", server.data, address, cwd=cwd)
-    assert (done.returncode, "is an address" in done.stderr, [*cwd.iterdir()]) == (2, True, [])
+    assert done.returncode == 2
+    assert "is an address" in done.stderr
+    assert [*cwd.iterdir()] == []
     (problem,) = problems(server)
     assert "hidden" not in str(problem)
     follow(problem, 0)

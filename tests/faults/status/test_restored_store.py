@@ -90,7 +90,8 @@ def test_restored_job_waits_until_it_is_confirmed_or_cancelled(new_server, state
     assert f"  {job}: S3DeleteObject, objects " in restore(old, new)
     assert new.start().jobs.wait(job, "Suspended")["Status"] == "Suspended"
     problem = wait_for_problem(new, "restored-jobs")
-    assert (job in problem["text"], f"batch {action} {job}" in problem["remedy"]) == (True, True)
+    assert job in problem["text"]
+    assert f"batch {action} {job}" in problem["remedy"]
     assert "Confirm or cancel the job" in command(new, "batch", "show", job)
     command(new, "batch", action, job, account=SECOND, status=2)
     assert count(new, bucket) == 3
@@ -114,9 +115,11 @@ def test_release_opens_a_restored_store_and_waits_for_the_confirmation(new_serve
     bucket, job = backup_with_deletion(old, state)
     restore(old, new)
     new.code = code
-    assert (new.start().jobs.wait(job, "Suspended")["Status"], count(new, bucket)) == ("Suspended", 3)
+    assert new.start().jobs.wait(job, "Suspended")["Status"] == "Suspended"
+    assert count(new, bucket) == 3
     new.jobs.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Ready")
-    assert (new.jobs.wait(job)["Status"], count(new, bucket)) == ("Complete", 0)
+    assert new.jobs.wait(job)["Status"] == "Complete"
+    assert count(new, bucket) == 0
 
 
 def test_sequencers_and_versions_rise_across_two_restores_of_one_backup(new_server):
@@ -143,7 +146,8 @@ def test_sequencers_and_versions_rise_across_two_restores_of_one_backup(new_serv
             last = "key", reply["ETag"].strip('"')
             wait_for(lambda last=last: last in consumer.arrived())
             versions = server.s3.list_object_versions(Bucket=bucket)["Versions"]
-            assert (len(versions), versions[0]["VersionId"]) == (11, reply["VersionId"])
+            assert len(versions) == 11
+            assert versions[0]["VersionId"] == reply["VersionId"]
             assert server.stop() == 0
         assert len(consumer.order["key"]) == 30
         assert consumer.order["key"] == sorted(consumer.order["key"])
@@ -158,7 +162,8 @@ def test_restored_store_takes_new_buckets_uploads_and_jobs(new_server):
     bucket = new.start().bucket("a", versions=True)
     upload_in_parts(new, bucket, "parts", [bytes(100_000)], "s3")
     assert new.jobs.outcomes(TAGGING, generated(bucket)) == {"a": "", "parts": ""}
-    assert (new.read(bucket, "parts"), new.tags(bucket, "a")) == (bytes(100_000), {"seen": "yes"})
+    assert new.read(bucket, "parts") == bytes(100_000)
+    assert new.tags(bucket, "a") == {"seen": "yes"}
     assert "clean" in new.run("scrub")
 
 
@@ -211,7 +216,8 @@ def test_backup_and_restore_name_the_files_that_are_not_in_the_backup(new_server
     output = back_up(old)
     assert [line for line in named if line not in output] == []
     notes = (old.directory / "backup" / "notes.json").read_text()
-    assert ("a-secret-token" in notes, "configuration" in json.loads(notes)["needed_files"]) == (False, True)
+    assert "a-secret-token" not in notes
+    assert "configuration" in json.loads(notes)["needed_files"]
     token.unlink()
     output = restore(old, new)
     assert [line for line in named if line not in output] == []
@@ -219,7 +225,8 @@ def test_backup_and_restore_name_the_files_that_are_not_in_the_backup(new_server
     assert f"until you copy it to {new.directory / 'data.key'}" in output
     shutil.copy(old.directory / "data.key", new.directory / "data.key")
     new.settings = old.settings
-    assert (new.start().read(bucket, "key"), problems(new)) == (b"key", [])
+    assert new.start().read(bucket, "key") == b"key"
+    assert problems(new) == []
 
 
 def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
@@ -242,10 +249,12 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
 
         assert "pass its configuration" in run("restore", tmp_path / "local", folder, status=2)
         new.launch()
-        assert (new.process.wait(120), [*new.directory.glob("data/metadata.db*")]) == (2, [])
+        assert new.process.wait(120) == 2
+        assert [*new.directory.glob("data/metadata.db*")] == []
         assert "bleepstore rescan --fix " in restore(old, new)
         new.run("rescan", then=["--fix"], status=1)
-        assert (new.start().jobs.describe(job)["Status"], count(new, bucket)) == ("Suspended", 4)
+        assert new.start().jobs.describe(job)["Status"] == "Suspended"
+        assert count(new, bucket) == 4
 
         (copy := tmp_path / "copy").mkdir()
         with closing(sqlite3.connect(old.directory / "data" / "metadata.db")) as database:

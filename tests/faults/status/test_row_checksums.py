@@ -105,7 +105,8 @@ def test_rows_of_older_release_are_reported_until_they_have_checksums(server, tm
     change(server, "UPDATE state SET gains = rtrim(gains)")
     change(SimpleNamespace(data=tmp_path / "backup"), "UPDATE state SET gains = rtrim(gains)")
     scrub = run_command("scrub", tmp_path / "backup")
-    assert (scrub.returncode, "have no checksums yet" in scrub.stderr) == (0, True), scrub.stderr
+    assert scrub.returncode == 0, scrub.stderr
+    assert "have no checksums yet" in scrub.stderr, scrub.stderr
     server.start()
     wait_for(lambda: status(server)["nodes"][0]["checksum_progress"] == 1, "the checksums")
     assert "checksums of rows" not in status_command(server).stdout

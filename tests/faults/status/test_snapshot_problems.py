@@ -142,7 +142,8 @@ def test_usage_and_quota_commands_show_the_snapshots_of_an_account(tmp_path):
             "BLEEPSTORE_AUTH_SECRET_KEY": FIRST.secret_key,
         }
         *_, head, row, _ = run("admin", "usage", "--endpoint", server.url, environ=keys).splitlines()
-        assert (head.split()[0], row.split()[-4:]) == ("SNAPSHOTS", ["2", "4", "137", "KiB"])
+        assert head.split()[0] == "SNAPSHOTS"
+        assert row.split()[-4:] == ["2", "4", "137", "KiB"]
         quota = run("admin", "quota", "--account", FIRST.access_key, "--endpoint", server.url, environ=keys)
         assert "This includes 4 objects and 137 KiB in 2 snapshots." in quota
     finally:

@@ -54,7 +54,8 @@ async def test_draining_large_disk_does_not_make_the_others_look_full():
 
 async def test_full_first_disk_after_adding_is_a_problem_only_of_the_metadata():
     (problem,) = (await problems(FULL, FULL, LARGE)).values()
-    assert (problem.id, problem.fails_requests) == ("disk-full:metadata", True)
+    assert problem.id == "disk-full:metadata"
+    assert problem.fails_requests is True
     assert problem.text.startswith("The disk of the metadata is full: 1.0 MiB of 20.0 GiB are free.")
     assert "`bleepstore disks drain /full`" in problem.remedy
 

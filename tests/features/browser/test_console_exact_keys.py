@@ -45,7 +45,8 @@ def test_deletion_and_its_undo_change_only_the_selected_keys(browser, keys):
     act(browser, "$('#list .selection [data-action=delete]').click()", "Deleted 6 objects.")
     assert keys() == KEYS - SELECTED
     act(browser, "$('.notice form button').click()", "The deletion was undone.")
-    assert (keys(), browser.url.endswith("?prefix=in%0D/")) == (KEYS, True)
+    assert keys() == KEYS
+    assert browser.url.endswith("?prefix=in%0D/")
 
 
 def test_copy_and_upload_stay_in_their_folder(browser, keys):

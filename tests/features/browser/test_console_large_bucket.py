@@ -66,4 +66,5 @@ def test_folder_in_bucket_of_a_million_keys_opens_as_fast_as_in_a_small_one(brow
     shown = browser.run(
         "return [...document.querySelectorAll('#objects tbody tr')].map((row) => row.dataset)"
     )
-    assert (shown[0], shown[100]) == ({"folder": "folder-099/"}, {"key": "object-00019799"})
+    assert shown[0] == {"folder": "folder-099/"}
+    assert shown[100] == {"key": "object-00019799"}

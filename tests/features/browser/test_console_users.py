@@ -55,10 +55,8 @@ def test_refused_key_keeps_the_form_without_the_secret_and_then_signs_in(browser
     assert browser.run(values, [*typed, "key-secret-key"]) == [*typed.values(), ""]
     browser.run(SEND, {"key-secret-key": secret})
     page = browser.wait("return document.querySelector('.program') && document.body.textContent")
-    assert (access_key in page, format_time("2099-01-31T12:00Z") in page, secret in page) == (
-        True,
-        True,
-        False,
-    )
+    assert access_key in page
+    assert format_time("2099-01-31T12:00Z") in page
+    assert secret not in page
     sign_in(browser, console, Account(access_key, secret))
     assert browser.run("return document.querySelector('.leave span').textContent") == access_key

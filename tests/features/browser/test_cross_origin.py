@@ -69,7 +69,8 @@ def test_a_page_uploads_by_a_presigned_put_and_reads_its_etag(page, s3, bucket, 
     assert answer["status"] == 200
     assert answer["headers"]["etag"] == stored["ETag"]
     assert stored["Body"].read() == b"content"
-    assert (stored["ContentType"], stored["Metadata"]) == ("text/x-page", {"from": "a page"})
+    assert stored["ContentType"] == "text/x-page"
+    assert stored["Metadata"] == {"from": "a page"}
 
 
 def test_a_page_uploads_a_large_blob_and_sees_its_progress(page, s3, bucket, presigned):
@@ -143,7 +144,9 @@ def test_a_form_of_a_page_without_scripts_leads_back_to_the_site(browser, app, s
 def test_a_page_reads_an_object_and_the_headers_that_are_exposed(page, s3, bucket, presigned):
     made = s3.put_object(Bucket=bucket, Key="k", Body=b"content", Metadata={"from": "here", "other": "x"})
     answer = page.run(FETCH, presigned("GET"), {})
-    assert (answer["status"], answer["type"], answer["text"]) == (200, "cors", "content")
+    assert answer["status"] == 200
+    assert answer["type"] == "cors"
+    assert answer["text"] == "content"
     assert answer["headers"]["etag"] == made["ETag"]
     assert answer["headers"]["x-amz-meta-from"] == "here"
     assert not {"x-amz-meta-other", "x-amz-request-id", "server"} & answer["headers"].keys()
@@ -153,7 +156,8 @@ def test_a_page_reads_an_object_and_the_headers_that_are_exposed(page, s3, bucke
 def test_a_page_reads_a_range(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"0123456789")
     answer = page.run(FETCH, presigned("GET"), {"headers": {"Range": "bytes=2-4"}})
-    assert (answer["status"], answer["text"]) == (206, "234")
+    assert answer["status"] == 206
+    assert answer["text"] == "234"
     assert answer["headers"]["content-range"] == "bytes 2-4/10"
 
 
@@ -161,7 +165,8 @@ def test_a_page_reads_a_range(page, s3, bucket, presigned):
 def test_a_header_that_a_page_adds_is_asked_about_first(page, s3, bucket, presigned):
     s3.put_object(Bucket=bucket, Key="k", Body=b"content")
     answer = page.run(FETCH, presigned("GET"), {"headers": {"x-page": "1"}})
-    assert (answer["status"], answer["text"]) == (200, "content")
+    assert answer["status"] == 200
+    assert answer["text"] == "content"
 
 
 @pytest.mark.ci
@@ -201,7 +206,8 @@ def test_an_image_that_was_shown_can_be_read_too(page, s3, bucket, presigned):
         return [image.width, reply];
     """
     width, answer = page.run(script, presigned("GET"))
-    assert (width, answer.get("status")) == (1, 200)
+    assert width == 1
+    assert answer.get("status") == 200
 
 
 # --- what they do not -------------------------------------------------------------------------------------
@@ -213,7 +219,9 @@ def test_a_page_of_another_origin_may_not_read(foreign, s3, bucket, presigned):
     assert foreign.run(FETCH, presigned("GET"), {}) == REFUSED
     # It may ask without looking, as an <img> does: the answer stays closed to it.
     opaque = foreign.run(FETCH, presigned("GET"), {"mode": "no-cors"})
-    assert (opaque["type"], opaque["status"], opaque["text"]) == ("opaque", 0, "")
+    assert opaque["type"] == "opaque"
+    assert opaque["status"] == 0
+    assert opaque["text"] == ""
 
 
 @pytest.mark.ci

@@ -85,7 +85,8 @@ def browse_and_sort(browser, names):
     press(browser, ".views [title=Grid]")
     browser.wait("return document.querySelectorAll('.grid img').length >= 18")
     requests, at_once = browser.run(THUMBNAILS)
-    assert (requests < PAGE / 2, at_once <= 4) == (True, True)
+    assert requests < PAGE / 2
+    assert at_once <= 4
     browser.run("document.querySelector('.grid tbody tr:last-child').scrollIntoView()")
     browser.wait("return document.querySelector('.grid tbody tr:last-child img')?.naturalWidth")
     for order, expected in (("descending", names), ("ascending", names[::-1])):

@@ -56,7 +56,8 @@ def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
     server.restart(plugins=ENABLED)
     assert server.jobs.wait(kept)["Status"] == "Complete"
     assert "StatusUpdateReason" not in server.jobs.describe(kept)
-    assert (server.tags(kept_bucket, "key"), server.tags(cancelled_bucket, "key")) == ({"seen": "yes"}, {})
+    assert server.tags(kept_bucket, "key") == {"seen": "yes"}
+    assert server.tags(cancelled_bucket, "key") == {}
     assert problems(server) == []
 
 

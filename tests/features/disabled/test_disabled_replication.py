@@ -57,7 +57,8 @@ def test_versions_stay_queued_and_are_copied_after_enabling(server, far):
     assert problem["subject"] == "replication"
     assert "buckets that use it: source. Their new versions are queued" in problem["text"]
     [state] = call(server, "GET", "buckets", "source", "replication")["rules"]
-    assert (state["pending"], status(s3, "source", "key")) == (2, "PENDING")
+    assert state["pending"] == 2
+    assert status(s3, "source", "key") == "PENDING"
     with urllib.request.urlopen(f"{server.url}/_bleepstore/metrics") as page:
         assert b'_pending_versions{bucket="source",rule="to-far-1",target="far"} 2.0' in page.read()
     assert call(server, "GET", "buckets", "source", "replication", "check")["error"] is None

@@ -45,7 +45,8 @@ def test_host_refuses_all_requests_until_the_feature_is_enabled(server):
     for method in ("GET", "PUT", "DELETE", "OPTIONS"):
         for path in paths:
             status, page = visit(server, method, path)
-            assert (status, REFUSAL in page) == (501, True), (method, path)
+            assert status == 501, (method, path)
+            assert REFUSAL in page, (method, path)
     assert REFUSAL in visit(server, "GET", "/v20180820/jobs", **{"x-amz-account-id": "1"})[1]
     assert visit(server.restart(plugins={"disabled": []}), "GET", "/") == (200, "home")
 

@@ -139,10 +139,8 @@ def test_operations_of_missing_plugins_name_their_package_and_change_nothing(ser
     errors = send_each(server, FIRST, names - {"SelectObjectContent"})
     assert len(errors) == len(names) - 1
     for error in errors.values():
-        assert (error["ResponseMetadata"]["HTTPStatusCode"], PACKAGE in error["Error"]["Message"]) == (
-            501,
-            True,
-        )
+        assert error["ResponseMetadata"]["HTTPStatusCode"] == 501
+        assert PACKAGE in error["Error"]["Message"]
     server.s3.head_bucket(Bucket="kept")
 
 
@@ -174,7 +172,8 @@ def test_missing_command_names_its_package(kernel_python, command, package):
 @pytest.mark.full
 def test_server_for_tests_needs_no_feature(kernel_python):
     done = python(kernel_python, "-c", TEST_SERVER)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
 
 
 def metric_names(server):

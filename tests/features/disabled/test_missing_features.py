@@ -64,11 +64,9 @@ def test_data_stays_and_is_a_problem_until_the_package_is_installed(server, webh
         assert server.log_lines(f": {setting}: needs the feature")
     for path in ("/", "/_bleepstore/v1/server", "/photos/cat"):
         assert httpx.get(server.url + path, headers={"host": SITE}, trust_env=False).status_code == 501
-    assert (documents(server), len(queued(server, "photos")) > 0, webhook.keys("photos")) == (
-        before,
-        True,
-        [],
-    )
+    assert documents(server) == before
+    assert len(queued(server, "photos")) > 0
+    assert webhook.keys("photos") == []
 
     server.python = None
     wait_until_sent(server.restart(), "photos")

@@ -27,7 +27,8 @@ class Scene:
     def __init__(self, server: ServerProcess) -> None:
         self.server = server
         self.url = server.url
-        self.root, self.iam = minio_admin(self.url), connect(self.url, "iam", FIRST)
+        self.root = minio_admin(self.url)
+        self.iam = connect(self.url, "iam", FIRST)
         self._numbers = count()
 
     def name(self) -> str:

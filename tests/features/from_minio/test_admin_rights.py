@@ -124,7 +124,8 @@ def test_disabled_user_loses_its_stream_and_its_presigned_urls(scene):
     with EventStream(scene.url, "lake", key) as stream:
         scene.root.user_disable(user.user)
         assert stream.keys() == []
-    assert (httpx.get(url, trust_env=False).status_code, scene.read(key)) == (403, UNKNOWN_KEY)
+    assert httpx.get(url, trust_env=False).status_code == 403
+    assert scene.read(key) == UNKNOWN_KEY
 
 
 @pytest.mark.ci
@@ -168,4 +169,5 @@ def test_anonymous_listener_gets_no_metadata_and_ends_with_public_access(scene):
         s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
         assert "".join(lines).strip() == ""
     assert json.loads(line)["Records"][0]["s3"]["object"]["key"] == "shown"
-    assert ("private" in line, FIRST.access_key in line) == (False, False)
+    assert "private" not in line
+    assert FIRST.access_key not in line

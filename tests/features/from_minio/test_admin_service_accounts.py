@@ -32,7 +32,8 @@ def test_user_adds_lists_and_removes_its_own_key(scene):
     user = scene.user()
     key = scene.service_account(user, policy=READ, expiration=LATER, name="job", description="at night")
     client = minio_admin(scene.url, user)
-    assert (scene.read(key), scene.write(key)) == (ALLOWED, DENIED)
+    assert scene.read(key) == ALLOWED
+    assert scene.write(key) == DENIED
     assert json.loads(client.list_service_account(user.user))["accounts"] == [
         {
             "parentUser": user.user,
@@ -53,7 +54,9 @@ def test_user_adds_lists_and_removes_its_own_key(scene):
 def test_root_key_administers_unless_it_has_a_policy(scene):
     full = scene.service_account(FIRST)
     narrow = scene.service_account(FIRST, policy=READ)
-    assert (scene.write(full), scene.read(narrow), scene.write(narrow)) == (ALLOWED, ALLOWED, DENIED)
+    assert scene.write(full) == ALLOWED
+    assert scene.read(narrow) == ALLOWED
+    assert scene.write(narrow) == DENIED
     assert info(scene, full)["parentUser"] == FIRST.access_key
     listed = json.loads(scene.root.list_service_account(FIRST.access_key))["accounts"]
     assert {full.access_key, narrow.access_key} <= {account["accessKey"] for account in listed}
@@ -117,7 +120,8 @@ def test_same_pair_can_be_added_again_and_another_secret_is_refused(scene):
         admin_error(scene.root.add_service_account, **pair),
     ):
         assert error.startswith("400 XMinioIAMServiceAccountNotAllowed")
-    assert (scene.read(key), scene.read(session)) == (ALLOWED, ALLOWED)
+    assert scene.read(key) == ALLOWED
+    assert scene.read(session) == ALLOWED
 
 
 def test_edit_changes_only_the_given_values(scene):
@@ -128,12 +132,14 @@ def test_edit_changes_only_the_given_values(scene):
 
     assert edit(secret_key="secret-of-edit", description="new") == ""
     key = KeyPair(key.user, key.access_key, "secret-of-edit")
-    assert (scene.read(key), scene.write(key)) == (ALLOWED, DENIED)
+    assert scene.read(key) == ALLOWED
+    assert scene.write(key) == DENIED
     assert [info(scene, key)[name] for name in ("name", "description", "expiration")] == ["job", "new", LATER]
     assert edit(policy={"Statment": []}, status="off").startswith("400")
     assert "in the future" in edit(expiration="2001-01-01T00:00:00Z")
     assert edit(policy={"Version": "", "Statement": None}, expiration="1970-01-01T00:00:00Z") == ""
-    assert (scene.write(key), "expiration" in info(scene, key)) == (ALLOWED, False)
+    assert scene.write(key) == ALLOWED
+    assert "expiration" not in info(scene, key)
 
 
 @pytest.mark.system
@@ -151,7 +157,8 @@ def test_mc_manages_users_groups_and_service_accounts(scene, tmp_path):
             f"accesskey create s3 {FIRST.access_key} --access-key own --secret-key secret-of-own --name own"
         )
     job = KeyPair("app", "job", "secret-of-job")
-    assert (scene.read(job), scene.write(job)) == (ALLOWED, DENIED)
+    assert scene.read(job) == ALLOWED
+    assert scene.write(job) == DENIED
     assert admin("user info s3 app")[0]["memberOf"] == [{"name": "apps", "policies": ["readwrite"]}]
     assert "app" in [user["accessKey"] for user in admin("user list s3")]
     assert admin("group info s3 apps")[0]["members"] == ["app"]
@@ -164,7 +171,8 @@ def test_mc_manages_users_groups_and_service_accounts(scene, tmp_path):
     admin("user svcacct disable s3 job")
     assert scene.read(job) == UNKNOWN_KEY
     admin("user svcacct enable s3 job")
-    assert (scene.read(job), scene.write(job)) == (ALLOWED, DENIED)
+    assert scene.read(job) == ALLOWED
+    assert scene.write(job) == DENIED
     for command in ("accesskey rm s3 job", "user disable s3 app", "user rm s3 app", "group rm s3 apps"):
         admin(command)
 

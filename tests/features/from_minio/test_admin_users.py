@@ -52,7 +52,8 @@ def test_add_user_again_ends_sessions_only_with_new_secret(scene):
     scene.root.user_add(user.user, user.secret_key)
     assert scene.read(session) == ALLOWED
     scene.root.user_add(user.user, "secret-of-second-run")
-    assert (scene.read(session), scene.read(user)) == ("400 InvalidToken", "403 SignatureDoesNotMatch")
+    assert scene.read(session) == "400 InvalidToken"
+    assert scene.read(user) == "403 SignatureDoesNotMatch"
     assert scene.read(KeyPair(user.user, user.user, "secret-of-second-run")) == ALLOWED
 
 
@@ -111,10 +112,12 @@ def test_removed_user_leaves_no_keys_rights_or_memberships(scene):
     key = scene.service_account(user)
     scene.root.group_add(group, [user.user])
     scene.root.user_remove(user.user)
-    assert (scene.read(user), scene.read(key)) == (UNKNOWN_KEY, UNKNOWN_KEY)
+    assert scene.read(user) == UNKNOWN_KEY
+    assert scene.read(key) == UNKNOWN_KEY
     assert admin_error(scene.root.user_remove, user.user).startswith("404 XMinioAdminNoSuchUser")
     scene.root.user_add(user.user, user.secret_key)
-    assert (scene.read(user), scene.read(key)) == (DENIED, UNKNOWN_KEY)
+    assert scene.read(user) == DENIED
+    assert scene.read(key) == UNKNOWN_KEY
     assert json.loads(scene.root.group_info(group))["members"] == []
 
 
@@ -149,7 +152,9 @@ def test_disabled_group_grants_nothing_and_its_denies_hold(scene):
     document = policy(allow("s3:GetObject"), deny("s3:PutObject"))
     scene.iam.put_group_policy(GroupName=group, PolicyName="rights", PolicyDocument=document)
     scene.root.group_disable(group)
-    assert (scene.read(reader), scene.read(member), scene.write(member)) == (DENIED, ALLOWED, DENIED)
+    assert scene.read(reader) == DENIED
+    assert scene.read(member) == ALLOWED
+    assert scene.write(member) == DENIED
     assert json.loads(scene.root.group_info(group))["status"] == "disabled"
     scene.root.group_enable(group)
     assert scene.read(reader) == ALLOWED

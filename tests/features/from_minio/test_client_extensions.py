@@ -238,7 +238,8 @@ def check_results(ask, names):
             answer = ask(*request[:4])
             if results[name] == "501":
                 text = answer.body.decode() or answer.headers.get("x-minio-error-desc", "")
-                assert (answer.status, name in text) == (501, True), (request, text)
+                assert answer.status == 501, (request, text)
+                assert name in text, (request, text)
             else:
                 assert answer.status == (request[4:] or [200])[0], (request, answer.body)
     assert stored_state(ask) == before
@@ -318,7 +319,8 @@ def test_session_with_revoke_type_is_issued(server):
     request = AWSRequest("POST", server.url + "/", FORM, "Action=AssumeRole&TokenRevokeType=job")
     SigV4Auth(Credentials(FIRST.access_key, FIRST.secret_key), "sts", "us-east-1").add_auth(request)
     reply = httpx.post(request.url, headers=dict(request.headers), content=request.body)
-    assert (reply.status_code, "<SessionToken>" in reply.text) == (200, True)
+    assert reply.status_code == 200
+    assert "<SessionToken>" in reply.text
 
 
 @pytest.mark.full

@@ -39,13 +39,15 @@ def refusal(directory, **settings):
 def test_dialect_stays_without_the_setting_and_needs_its_plugin(tmp_path):
     with running(tmp_path) as server:
         server.bucket("a//b")
-        assert (dialect(server), server.rows(LEVEL)) == ("aws", [(4,)])
+        assert dialect(server) == "aws"
+        assert server.rows(LEVEL) == [(4,)]
     with running(tmp_path, IF_NEW) as server:
         assert dialect(server) == "aws"
     with running(tmp_path, MINIO) as server:
         assert server.log_lines("now has feature level 17")
     with running(tmp_path) as server:
-        assert (dialect(server), server.rows(LEVEL)) == ("minio", [(17,)])
+        assert dialect(server) == "minio"
+        assert server.rows(LEVEL) == [(17,)]
     message = refusal(tmp_path, plugins={"disabled": ["minio_compat"]})
     assert "this store has the dialect minio, but no plugin" in message
     assert "install bleepstore-minio-compat" in message
@@ -107,7 +109,8 @@ def test_restored_store_has_the_dialect(tmp_path):
         server.run("backup", then=[tmp_path / "backup"])
     run("restore", tmp_path / "new/data", tmp_path / "backup")
     with running(tmp_path / "new") as server:
-        assert (dialect(server), server.keys(bucket)) == ("minio", ["key"])
+        assert dialect(server) == "minio"
+        assert server.keys(bucket) == ["key"]
 
 
 def test_salvaged_store_has_the_dialect(tmp_path):
@@ -115,7 +118,9 @@ def test_salvaged_store_has_the_dialect(tmp_path):
         bucket = server.bucket("key")
     server.run("salvage", then=[tmp_path / "new/data"])
     with running(tmp_path / "new") as server:
-        assert (dialect(server), server.keys(bucket), server.rows(LEVEL)) == ("minio", ["key"], [(17,)])
+        assert dialect(server) == "minio"
+        assert server.keys(bucket) == ["key"]
+        assert server.rows(LEVEL) == [(17,)]
         assert server.rows("SELECT value FROM notes WHERE name GLOB 'dialect/*'") == [("/",)]
 
 

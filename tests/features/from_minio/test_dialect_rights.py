@@ -71,7 +71,8 @@ def give(sides: list[Table], *statements: dict[str, Any]) -> None:
 def test_policy_of_user_gives_the_same_rights(sides: list[Table], case: str) -> None:
     give(sides, *POLICIES[case][0])
     theirs, ours = (side.allowed(PROBE) for side in sides)
-    assert (ours - theirs, theirs - ours) == (set(), ONLY_MINIO.get(case, set()))
+    assert ours - theirs == set()
+    assert theirs - ours == ONLY_MINIO.get(case, set())
 
 
 @pytest.mark.parametrize(

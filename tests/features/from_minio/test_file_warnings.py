@@ -19,7 +19,8 @@ def test_server_logs_warnings_about_env_file_and_key_file(tmp_path: Path) -> Non
         logged = server.log_lines("part of the value")
     status, output = command(tmp_path, "config", "check", MINIO_CONFIG_ENV_FILE=str(env_file))
     checked = [line.removeprefix("warning: ") for line in output.splitlines()[:-1]]
-    assert (status, len(logged)) == (0, 3)
+    assert status == 0
+    assert len(logged) == 3
     assert all(line.endswith(warning) for line, warning in zip(logged, checked, strict=True))
     assert "hush" not in server.log.read_text()
 

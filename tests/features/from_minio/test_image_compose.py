@@ -44,7 +44,8 @@ def run_setup_job(url: str, folder: Path, keys: tuple[str, str] = ROOT_KEYS) -> 
 
 def start_services(container: Container, folder: Path) -> None:
     kind, *health_check = SERVER["healthcheck"]["test"]
-    assert (kind, container.execute(*health_check).returncode) == ("CMD", 0)
+    assert kind == "CMD"
+    assert container.execute(*health_check).returncode == 0
     run_setup_job(container.url, folder / "job")
 
 
@@ -58,7 +59,8 @@ def assert_shop_works(container: Container) -> None:
         assert preflight.headers.get("Access-Control-Allow-Origin") == allowed
     url = shop.generate_presigned_url("put_object", {"Bucket": "uploads", "Key": "dog.jpg"})
     upload = httpx.put(url, content=b"dog", headers={"Origin": SHOP})
-    assert (upload.status_code, upload.headers["Access-Control-Allow-Origin"]) == (200, SHOP)
+    assert upload.status_code == 200
+    assert upload.headers["Access-Control-Allow-Origin"] == SHOP
     assert httpx.get(f"{container.url}/uploads/dog.jpg").status_code == 403
 
 
@@ -95,7 +97,8 @@ def test_volume_of_minio_is_refused_and_then_imported(tmp_path):
     container = Container(tmp_path, SERVER["environment"], target="minio")
     (tmp_path / "old/data").rename(container.root / "minio")
     refused = container.run("server", "/minio")
-    assert (refused.returncode != 0, "bleepstore import" in refused.stderr) == (True, True)
+    assert refused.returncode != 0
+    assert "bleepstore import" in refused.stderr
 
     volumes = services("Change the image", "Keep the data")["minio"]["volumes"]
     assert volumes == ["bleepstore:/data", "minio:/minio:ro"]

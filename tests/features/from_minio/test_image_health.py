@@ -25,7 +25,8 @@ def assert_healthy_without_python(container):
     done = check(container, **variables)
     assert done.returncode == 0, done.stdout + done.stderr
     ready = container.execute("mc", "ready", "local", "--insecure", **variables)
-    assert (ready.returncode, ready.stdout) == (0, "The cluster 'local' is ready\n")
+    assert ready.returncode == 0
+    assert ready.stdout == "The cluster 'local' is ready\n"
 
 
 @pytest.mark.parametrize("start", STARTS)

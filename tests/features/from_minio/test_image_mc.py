@@ -154,7 +154,8 @@ def test_ls_reads_all_pages(container):
             s3.put_object(Bucket="many", Key=str(number))
         assert len(container.execute("mc", "ls", "s3/many").stdout.splitlines()) == 1001
         done = container.execute("sh", "-c", "mc ls s3/many | true")
-        assert (done.returncode, done.stderr) == (0, "")
+        assert done.returncode == 0
+        assert done.stderr == ""
     finally:
         for number in range(1001):
             s3.delete_object(Bucket="many", Key=str(number))
@@ -221,7 +222,8 @@ def test_local_has_the_keys_of_the_server_but_publishes_nothing(tmp_path):
         assert container.execute("mc", "mb", "local/images").returncode == 0
         assert container.execute("mc", "ls", "local").stdout.endswith(" images/\n")
         done = container.execute("mc", "anonymous", "set", "public", "local/images")
-        assert (done.returncode, "mc alias set" in done.stderr) == (1, True)
+        assert done.returncode == 1
+        assert "mc alias set" in done.stderr
 
         alias = ("mc", "alias", "set", "local", container.url, *KEYS)
         assert "certificate" in container.execute(*alias).stderr
@@ -236,7 +238,8 @@ def test_only_the_user_can_read_the_keys_of_an_alias(container, tmp_path, user, 
     other = Container(tmp_path, target="minio", user=user)
     other.root.chmod(0o555)
     done = other.execute("mc", "--json", "alias", "set", "mine", container.url, *KEYS)
-    assert (done.returncode, FIRST.secret_key in done.stdout) == (0, False), done.stderr
+    assert done.returncode == 0, done.stderr
+    assert FIRST.secret_key not in done.stdout, done.stderr
     assert other.execute("mc", "ls", "mine").returncode == 0
     (file,) = other.path(folder).iterdir()
     assert file.stat().st_mode & 0o777 == 0o600
@@ -247,10 +250,12 @@ def test_variable_has_priority_over_the_alias(container):
         host = container.url.replace("://", f"://{FIRST.access_key}:{secret_key}@")
         return container.execute("mc", "ls", "s3", MC_HOST_s3=host).returncode
 
-    assert (listed(FIRST.secret_key), listed("a-wrong-secret")) == (0, 1)
+    assert listed(FIRST.secret_key) == 0
+    assert listed("a-wrong-secret") == 1
 
 
 def test_ready_imports_no_client_and_no_server(container):
     done = container.execute("mc", "ready", "s3", PYTHONPROFILEIMPORTTIME="1")
-    assert (done.returncode, "bleepstore.terminal" in done.stderr) == (0, True)
+    assert done.returncode == 0
+    assert "bleepstore.terminal" in done.stderr
     assert not re.findall(r" (asyncio|ssl|bleepstore\.(?:client|serving))$", done.stderr, re.MULTILINE)

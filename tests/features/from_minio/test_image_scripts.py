@@ -59,7 +59,8 @@ def test_command_line_of_minio_runs_bleepstore_server(container, command, argume
 )
 def test_other_commands_run_unchanged(container, command, output):
     done = container.run(*command.split())
-    assert (done.returncode, done.stdout.split()) == (0, output.split())
+    assert done.returncode == 0
+    assert done.stdout.split() == output.split()
 
 
 @pytest.mark.parametrize("command", ["serve /srv", "export /srv '/a b/*'", "help serve", "misspelled"])
@@ -78,14 +79,16 @@ def test_version_has_the_form_of_minio_and_names_bleepstore(container, command):
     install(container, "bleepstore", "#!/bin/sh\necho bleepstore 1.2\n")
     done = container.run(*command.split())
     (year,) = re.findall(r"minio version RELEASE\.(\d+)-.*", done.stdout)
-    assert (done.returncode, int(year) >= 2021) == (0, True)
+    assert done.returncode == 0
+    assert int(year) >= 2021
     assert done.stdout.endswith("(this is BleepStore, not MinIO: bleepstore 1.2)\n")
 
 
 @pytest.mark.parametrize("buckets", ["", "uploads"])
 def test_variables_of_bitnami_get_a_warning(container, buckets):
     done = container.execute("docker-entrypoint.sh", "bleepstore", "serve", MINIO_DEFAULT_BUCKETS=buckets)
-    assert (done.returncode, done.stdout) == (0, "serve\n")
+    assert done.returncode == 0
+    assert done.stdout == "serve\n"
     assert ("#bitnamis-image" in done.stderr) == bool(buckets)
 
 
@@ -113,7 +116,8 @@ def test_exit_code_of_other_command_is_kept(container):
 @pytest.mark.parametrize("command", ["gateway s3", "minio gateway nas server", "minio", "--quiet"])
 def test_minio_without_server_is_refused(container, command):
     done = container.run(*command.split())
-    assert (done.returncode, done.stdout) == (2, "")
+    assert done.returncode == 2
+    assert done.stdout == ""
     assert "docs/from-minio/compose.md" in done.stderr
 
 

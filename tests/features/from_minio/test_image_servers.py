@@ -126,7 +126,8 @@ def test_file_for_bitnami_gets_its_volume_and_buckets(tmp_path):
         "inbox": [True, False],
         "open": [True, True],
     }
-    assert ((volume / "metadata.db").exists(), list(container.path("/data").iterdir())) == (True, [])
+    assert (volume / "metadata.db").exists()
+    assert list(container.path("/data").iterdir()) == []
 
 
 def test_restart_does_not_publish_a_default_bucket_again(tmp_path):

@@ -29,7 +29,8 @@ def test_default_image_refuses_mount_of_root_with_remedy(tmp_path, path, bind):
     container = Container(tmp_path, KEYS)
     folder = container.mount(path, bind=bind)
     done = container.run("server", path)
-    assert (done.returncode != 0, list(folder.iterdir())) == (True, [])
+    assert done.returncode != 0
+    assert list(folder.iterdir()) == []
     assert f"{folder}: Permission denied for the user " in done.stderr
     assert ("chown -R 10001:10001" if has_real_users() else "chmod") in done.stderr
     assert ("use the image bleepstore:minio" in done.stderr) == has_real_users()

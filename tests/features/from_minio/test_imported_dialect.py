@@ -57,7 +57,8 @@ def run_import(server: ServerProcess, *arguments: object, status: int = 0) -> st
 def test_new_store_gets_the_dialect(server, volume):
     for options in (["--dry-run"], []):
         output = run_import(server, volume, *options)
-        assert ("the new store follows the source's rules" in output, NOTICE in output) == (True, False)
+        assert "the new store follows the source's rules" in output
+        assert NOTICE not in output
     assert server.rows(DIALECT) == [(1,)]
 
 
@@ -72,7 +73,9 @@ def anonymous_statuses(server: ServerProcess) -> list[int]:
 
 def test_running_store_keeps_its_rules_and_gets_extended_denies(server, volume):
     output = run_import(server.start(), volume, status=1)
-    assert (NOTICE in output, NARROWER in output, server.rows(DIALECT)) == (True, True, [(0,)])
+    assert NOTICE in output
+    assert NARROWER in output
+    assert server.rows(DIALECT) == [(0,)]
     assert anonymous_statuses(server) == [200, 403, 403]
 
 
@@ -91,7 +94,9 @@ def test_import_from_running_minio_names_the_setting(server, tmp_path):
         s3.ask("PUT", "/site?policy", json.dumps({**POLICY, "Id": "site"}).encode())
         arguments = ("s3://site", "--endpoint", minio.url, "--settings")
         output = run_import(server, *arguments, status=1)
-        assert (NOTICE in output, NARROWER in output, "set site: policy" in output) == (True, True, True)
+        assert NOTICE in output
+        assert NARROWER in output
+        assert "set site: policy" in output
         server.settings = {"server": {"dialect": "minio"}}
         assert NOTICE not in run_import(server, *arguments, "--overwrite")
     assert server.rows(DIALECT) == [(1,)]

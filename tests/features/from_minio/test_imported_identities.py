@@ -139,12 +139,11 @@ def test_mc_shows_imported_identities_and_completes_disabled_ones(recorded, move
     mc = Mc(tmp_path / "mc", moved.start().url, MINIO_ROOT.access_key, MINIO_ROOT.secret_key)
     names = ("ann-all", "root-public", "ann-by-token")
     named, narrowed, disabled = (mc.json("admin", "user", "svcacct", "info", "s3", name)[0] for name in names)
-    assert (named["parentUser"], named["name"], named["description"]) == (
-        "ann",
-        "backup",
-        "the nightly backup",
-    )
-    assert (narrowed["parentUser"], disabled["accountStatus"]) == ("minioadmin", "off")
+    assert named["parentUser"] == "ann"
+    assert named["name"] == "backup"
+    assert named["description"] == "the nightly backup"
+    assert narrowed["parentUser"] == "minioadmin"
+    assert disabled["accountStatus"] == "off"
     assert narrowed["policy"]["Statement"][0]["Resource"] == ["arn:aws:s3:::files/public/*"]
     mc("admin", "user", "svcacct", "enable", "s3", "ann-by-token")
     assert readable(moved, "ann-by-token") == []
@@ -159,9 +158,11 @@ def test_service_accounts_of_root_work_after_an_import_that_knows_its_name(recor
     lines, _ = parsed(run(*command, status=1))
     assert "MINIO_ROOT_USER=minioadmin" in lines["service account root-all"]["detail"]
     moved.start()
-    assert (readable(moved, "root-all"), readable(moved, "ann")) == ([], FILES)
+    assert readable(moved, "root-all") == []
+    assert readable(moved, "ann") == FILES
     assert kinds(run(*command, status=1, environ=ROOT_KEYS)) == NOT_CARRIED_OVER
-    assert (readable(moved, "root-all"), readable(moved, "root-public")) == (FILES, ["public/a"])
+    assert readable(moved, "root-all") == FILES
+    assert readable(moved, "root-public") == ["public/a"]
 
 
 @pytest.mark.full
@@ -191,7 +192,8 @@ def test_killed_import_leaves_no_user_without_its_denies_and_continues(recorded,
     then = [recorded / "2025-01-20", "--json"]
     Command(server, "import", then=then, prelude=KILL_AT_SECOND_USER).finish(-signal.SIGKILL)
     try:
-        assert (readable(server.start(), "ann"), readable(server, "bob")) == (FILES, [])
+        assert readable(server.start(), "ann") == FILES
+        assert readable(server, "bob") == []
         assert kinds(Command(server, "import", then=then).finish(1)) == NOT_CARRIED_OVER
         assert readable(server, "bob") == readable(server, "bob-all") == ["public/a", "home/ann/a"]
     finally:
@@ -331,7 +333,8 @@ def test_import_into_running_server_disables_what_it_cannot_carry_over(tmp_path)
             assert readable(server, name) == ["public/a", "home/ann/a"]
         assert "files/private/a/" in admin.policy_info("exact")  # at MinIO, the deny covers this key
         until = json.loads(admin.get_service_account("until"))
-        assert (until["expiration"], until["description"]) == ("2999-01-01T00:00:00Z", "a b")
+        assert until["expiration"] == "2999-01-01T00:00:00Z"
+        assert until["description"] == "a b"
     finally:
         server.kill()
 

@@ -215,18 +215,17 @@ def test_imported_versions_stay_the_same_through_rekey_backup_and_salvage(volume
 def test_lifecycle_rule_with_a_tier_is_refused_with_the_cause(server):
     with closing(Clients(server.port)) as s3:
         answer = s3.attempt("PUT", f"/{versioned_bucket(server.s3)}?lifecycle", LIFECYCLE.encode())
-    assert (answer.code, b"WARM-TIER" in answer.body, b"tiers" in answer.body) == (
-        "NotImplemented",
-        True,
-        True,
-    )
+    assert answer.code == "NotImplemented"
+    assert b"WARM-TIER" in answer.body
+    assert b"tiers" in answer.body
 
 
 def test_cluster_with_a_node_of_release_0_3_refuses_until_it_is_upgraded(volume, tmp_path):
     with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")]) as nodes:
         old, new = nodes[:2]
         output = Command(new, "import", then=[volume]).finish(2)
-        assert ("older release" in output, "Traceback" in output) == (True, False), output
+        assert "older release" in output, output
+        assert "Traceback" not in output, output
         with closing(Clients(old.port)) as s3:
             assert b"<Key>" not in s3.ask("GET", "/photos?versions").body
         old.stop()

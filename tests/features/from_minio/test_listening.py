@@ -86,10 +86,8 @@ def test_each_kind_of_change_has_the_name_and_fields_of_minio(server, s3, bucket
         "userMetadata": {"X-Amz-Meta-Note": "v", "content-type": "text/plain"},
         "sequencer": "",
     }
-    assert (record["userIdentity"]["principalId"], record["source"]["host"]) == (
-        FIRST.access_key,
-        "127.0.0.1",
-    )
+    assert record["userIdentity"]["principalId"] == FIRST.access_key
+    assert record["source"]["host"] == "127.0.0.1"
     assert [item["eventName"] for item in (record, *later)] == [
         *(f"s3:ObjectCreated:{name}" for name in ("Put", "Copy", "PutTagging", "DeleteTagging")),
         "s3:ObjectCreated:CompleteMultipartUpload",
@@ -122,7 +120,8 @@ def test_filters_select_events_and_ping_sends_empty_messages(server, s3, bucket)
 )
 def test_invalid_query_is_refused(server, bucket, query):
     with EventStream(server.url, bucket, **query) as stream:
-        assert (stream.status, b"<Code>InvalidArgument<" in stream.reply.read()) == (400, True)
+        assert stream.status == 400
+        assert b"<Code>InvalidArgument<" in stream.reply.read()
 
 
 def test_listener_of_all_buckets_gets_those_to_which_its_right_applies(server, s3, iam):
@@ -181,7 +180,8 @@ def test_second_account_listens_only_while_the_bucket_policy_allows_it(server, s
         assert stream.keys() == []
     assert record["s3"]["object"]["key"] == "shown"
     assert "private" not in json.dumps(record)
-    assert (record["userIdentity"]["principalId"], record["source"]["host"]) == ("", "")
+    assert record["userIdentity"]["principalId"] == ""
+    assert record["source"]["host"] == ""
 
 
 def test_denies_hide_keys_and_metadata(server, s3, iam, bucket):
@@ -228,9 +228,11 @@ def test_disabled_key_ends_its_stream_and_that_of_its_session(server, s3, iam, b
     session = request_session(server.url, user, allow(LISTEN, bucket))
     with EventStream(server.url, bucket, user) as first, EventStream(server.url, bucket, session) as second:
         s3.put_object(Bucket=bucket, Key="a")
-        assert (first.keys(1), second.keys(1)) == (["a"], ["a"])
+        assert first.keys(1) == ["a"]
+        assert second.keys(1) == ["a"]
         iam.update_access_key(UserName=user.user, AccessKeyId=user.access_key, Status="Inactive")
-        assert (first.keys(), second.keys()) == ([], [])
+        assert first.keys() == []
+        assert second.keys() == []
 
 
 def test_stream_ends_with_its_bucket_although_the_name_is_used_again(server, s3, bucket):

@@ -98,7 +98,8 @@ def test_listener_that_would_miss_events_is_ended(tmp_path):
             s3.put_object(Bucket="bucket", Key=key)
         assert stored(server, "SELECT count(*) FROM watched_events") == 1
         with EventStream(server.url, "bucket") as later:  # its lease tells the feed of the events
-            assert (later.status, stream.keys()) == (200, [])
+            assert later.status == 200
+            assert stream.keys() == []
         wait_for(lambda: "events were deleted before" in server.log.read_text(), "the log line")
 
 
@@ -136,7 +137,8 @@ def test_account_with_all_listeners_yields_one_to_another(tmp_path):
         streams += [stack.enter_context(EventStream(server.url, "second", SECOND)) for _ in range(2)]
         assert [stream.status for stream in streams] == [200, 200, 200, 503, 200, 503]
         s3.put_object(Bucket="bucket", Key="a")
-        assert (streams[1].keys(1), streams[2].keys()) == (["a"], [])
+        assert streams[1].keys(1) == ["a"]
+        assert streams[2].keys() == []
 
 
 @pytest.mark.full
@@ -221,7 +223,8 @@ def test_cluster_sends_the_writes_of_all_nodes_once_the_last_one_is_upgraded(tmp
         old, new = nodes[:2]
         client(new).create_bucket(Bucket="bucket")
         with EventStream(new.url, "bucket") as stream:
-            assert (stream.status, b"an older release" in stream.reply.read()) == (501, True)
+            assert stream.status == 501
+            assert b"an older release" in stream.reply.read()
         client(old).put_object(Bucket="bucket", Key="earlier")
         assert stored(new, LEVEL) < WATCH_LEVEL
         old.stop()

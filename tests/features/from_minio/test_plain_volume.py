@@ -140,7 +140,8 @@ def s3(port):
 def test_object_keeps_headers_metadata_tags_and_time(s3):
     answer = s3.ask("GET", "/app/a/page")
     assert {name: answer.headers[name.lower()] for name in HEADERS} == HEADERS
-    assert (answer.body, answer.headers["last-modified"]) == (PAGE, "Sun, 13 Sep 2020 12:26:40 GMT")
+    assert answer.body == PAGE
+    assert answer.headers["last-modified"] == "Sun, 13 Sep 2020 12:26:40 GMT"
     assert b"<Key>team</Key><Value>a b</Value>" in s3.ask("GET", "/app/a/page?tagging").body
     assert s3.ask("GET", "/app/oldest").headers["content-type"] == "a/b"
 
@@ -148,19 +149,22 @@ def test_object_keeps_headers_metadata_tags_and_time(s3):
 def test_etags_that_are_not_an_md5_are_kept(s3):
     assert s3.ask("HEAD", "/app/random").etag == RANDOM_ETAG
     last = s3.ask("GET", "/app/parts?partNumber=2")
-    assert (last.etag, last.body) == (PARTS_ETAG, PARTS[1])
+    assert last.etag == PARTS_ETAG
+    assert last.body == PARTS[1]
 
 
 @pytest.mark.parametrize("key", ["copied.png", "empty.png"])
 def test_file_without_metadata_gets_the_type_of_its_name(s3, key):
     answer = s3.ask("GET", f"/app/{key}")
-    assert (answer.etag, answer.headers["content-type"]) == (md5(b"data"), "image/png")
+    assert answer.etag == md5(b"data")
+    assert answer.headers["content-type"] == "image/png"
 
 
 @pytest.mark.parametrize("key", ["edited", "parts-edited"])
 def test_edited_file_is_imported_with_its_md5_and_reported(s3, findings, key):
     answer = s3.ask("GET", f"/app/{key}")
-    assert (answer.body, answer.etag) == (b"new", md5(b"new"))
+    assert answer.body == b"new"
+    assert answer.etag == md5(b"new")
     assert "another program has changed the file" in findings["new ETag", f"app/{key}"]
 
 
@@ -182,7 +186,8 @@ def test_settings_come_from_metadata_bin_or_else_from_separate_files(s3, finding
 
 def test_second_import_copies_nothing(server, volume, findings):
     summary = Command(server, "import", then=[volume]).finish(1).splitlines()[-1]
-    assert ("13 here already" in summary, " imported" in summary) == (True, False), summary
+    assert "13 here already" in summary, summary
+    assert " imported" not in summary, summary
 
 
 @pytest.mark.full

@@ -48,4 +48,5 @@ def test_s3_tests_of_pyarrow_pass(tmp_path):
     passed = [case.get("name") for case in cases if case.find("skipped") is None]
     reasons = {skip.get("message") for case in cases for skip in case.iter("skipped")}
     assert reasons == {"Not working with fsspec's s3fs"}, "PyArrow leaves out only these with every server"
-    assert (len(passed), WITH_MC - set(passed)) == (87, set())
+    assert len(passed) == 87
+    assert WITH_MC - set(passed) == set()

@@ -137,7 +137,8 @@ def test_commands_find_port_and_keys_in_the_run_file(shared: ServerProcess) -> N
     assert stat.S_IMODE((shared.directory / "run.json").stat().st_mode) == 0o600
     assert command(shared.directory, "health") == (0, f"{shared.url}: ready\n")
     code, output = command(shared.directory, "admin", "usage", MINIO_ROOT_USER_FILE="absent")
-    assert (code, "images" in output) == (0, True), output
+    assert code == 0, output
+    assert "images" in output, output
 
 
 @pytest.mark.parametrize("path", ["/images/key", "/missing/key", "/"])
@@ -146,11 +147,13 @@ def test_listed_origin_passes_preflight_and_reads_errors(
     shared: ServerProcess, path: str, origin: str
 ) -> None:
     allowed = preflight(shared, path, origin)
-    assert (allowed.status, allowed.headers["access-control-allow-origin"]) == (200, origin)
+    assert allowed.status == 200
+    assert allowed.headers["access-control-allow-origin"] == origin
     assert allowed.headers["access-control-allow-methods"] == "PUT"
     assert allowed.headers["access-control-allow-headers"] == "content-type, x-a"
     refused = send(shared, "GET", path, {"Origin": origin})
-    assert (refused.status in (403, 404), refused.headers["access-control-allow-origin"]) == (True, origin)
+    assert refused.status in (403, 404)
+    assert refused.headers["access-control-allow-origin"] == origin
     assert refused.headers["access-control-allow-credentials"] == "true"
     assert "ETag" in refused.headers["access-control-expose-headers"]
 
@@ -164,7 +167,8 @@ def test_other_origin_gets_no_cors_headers(shared: ServerProcess) -> None:
 def test_reply_without_origin_varies_by_origin(shared: ServerProcess) -> None:
     with client(shared) as s3:
         headers = s3.head_bucket(Bucket="images")["ResponseMetadata"]["HTTPHeaders"]
-    assert ("Origin" in headers["vary"], "access-control-allow-origin" in headers) == (True, False)
+    assert "Origin" in headers["vary"]
+    assert "access-control-allow-origin" not in headers
 
 
 def test_rules_of_a_bucket_replace_the_default_origins(shared: ServerProcess) -> None:
@@ -251,7 +255,8 @@ def test_key_file_is_left_out_of_folder_backups_and_found_by_serve(tmp_path: Pat
         assert server.log_lines("keep a copy if you back up into a plain folder")
         alice = add_alice(tmp_path)
         code, output = command(tmp_path, "backup", data, backup)
-        assert (code, f"auth.key_file: {data}/users.key" in output) == (0, True), output
+        assert code == 0, output
+        assert f"auth.key_file: {data}/users.key" in output, output
     key = (data / "users.key").read_bytes().strip()
     assert not any(key in path.read_bytes() for path in backup.rglob("*") if path.is_file())
     assert not (tmp_path / "data.key").exists()
@@ -283,7 +288,8 @@ def test_volume_of_minio_is_refused_and_unchanged(tmp_path: Path, files: dict[st
         (data / name).write_text(text)
     before = sorted(data.rglob("*"))
     code, output = command(tmp_path, "server", data, "--address", ":0", **KEYS)
-    assert (code, "bleepstore import" in output) == (2, True), output
+    assert code == 2, output
+    assert "bleepstore import" in output, output
     assert sorted(data.rglob("*")) == before
 
 
@@ -292,5 +298,6 @@ def test_directory_of_another_user_is_refused_with_the_remedy(tmp_path: Path, ar
     owner = tmp_path.stat()
     other_user = "import os; os.getuid = os.getgid = lambda: 54321; os.access = lambda *_, **__: False"
     code, output = command(tmp_path, *arguments, tmp_path, prelude=other_user, **KEYS)
-    assert (code, f"chown -R 54321:54321 {tmp_path}`" in output) == (2, True), output
+    assert code == 2, output
+    assert f"chown -R 54321:54321 {tmp_path}`" in output, output
     assert f'user: "{owner.st_uid}:{owner.st_gid}"' in output

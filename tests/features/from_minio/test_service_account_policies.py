@@ -120,7 +120,8 @@ def test_mc_writes_back_each_kind_of_policy_without_a_change(scene, tmp_path):
         for document in (printed, in_json):
             file.write_text(document)
             mc("admin", "user", "svcacct", "edit", *named, "--policy", file.name)
-            assert (info(scene, key), rights(scene, key)) == (before, expected)
+            assert info(scene, key) == before
+            assert rights(scene, key) == expected
     for document, expected in ((policy(), NONE), ("{}", ALL)):
         file.write_text(document)
         mc("admin", "user", "svcacct", "edit", *named, "--policy", file.name)

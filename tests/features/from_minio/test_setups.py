@@ -58,7 +58,8 @@ def upload_from_browser(url: str, content: bytes, **headers: str) -> httpx.Respo
     preflight = httpx.options(url, headers={"Origin": ORIGIN, **asked})
     assert preflight.headers["Access-Control-Allow-Origin"] in (ORIGIN, "*")
     reply = httpx.put(url, content=content, headers={"Origin": ORIGIN, **headers})
-    assert (reply.status_code, reply.headers["Access-Control-Allow-Origin"] in (ORIGIN, "*")) == (200, True)
+    assert reply.status_code == 200
+    assert reply.headers["Access-Control-Allow-Origin"] in (ORIGIN, "*")
     return reply
 
 
@@ -81,7 +82,8 @@ def loki(server: Server) -> None:
     for key in (chunk, "index/index_20000/1.tsdb.gz"):
         s3.put_object(Bucket="chunks", Key=key, Body=b"lines", StorageClass="STANDARD")
     tables = s3.list_objects_v2(Bucket="chunks", Prefix="index/", Delimiter="/")["CommonPrefixes"]
-    assert (tables, read(s3, "chunks", chunk)) == ([{"Prefix": "index/index_20000/"}], b"lines")
+    assert read(s3, "chunks", chunk) == b"lines"
+    assert tables == [{"Prefix": "index/index_20000/"}]
 
 
 def sail(server: Server) -> None:
@@ -108,7 +110,8 @@ def plane(server: Server) -> None:
     disposition = f"attachment; filename*=UTF-8''{quote('Größe.png')}"
     parameters = {"Bucket": "uploads", "Key": key, "ResponseContentDisposition": disposition}
     reply = httpx.get(s3.generate_presigned_url("get_object", parameters))
-    assert (reply.content, reply.headers["Content-Disposition"]) == (b"image", disposition)
+    assert reply.content == b"image"
+    assert reply.headers["Content-Disposition"] == disposition
 
 
 def overleaf(server: Server) -> None:

@@ -240,7 +240,8 @@ def test_store_inside_the_volume_is_refused(volume, tmp_path, store):
     (tmp_path / "link").symlink_to(copy)
     before = files(copy)
     done = run_command("import", copy / store, copy)
-    assert (done.returncode, "never writes to its source" in done.stderr) == (2, True)
+    assert done.returncode == 2
+    assert "never writes to its source" in done.stderr
     assert files(copy) == before
 
 
@@ -257,7 +258,9 @@ def test_unknown_volume_is_named_and_creates_no_store(volume, tmp_path, changes,
     path.parent.mkdir(parents=True)
     path.write_text(json.dumps(json.loads((volume.path / ".minio.sys/format.json").read_text()) | changes))
     done = run_command("import", tmp_path / "store", tmp_path / "volume")
-    assert (done.returncode, reason in done.stdout, "running MinIO" in done.stdout) == (1, True, True)
+    assert done.returncode == 1
+    assert reason in done.stdout
+    assert "running MinIO" in done.stdout
     assert not (tmp_path / "store").exists()
 
 
@@ -272,7 +275,8 @@ def test_running_minio_and_its_encrypted_objects_are_reported(server, tmp_path):
         output = run_import(server, tmp_path / "minio/data", status=1)
         remedy = ("s3://", "--endpoint", minio.url, "--bucket", "photos", "--replica")
         summary = run_import(server, *remedy, prelude=WITH_KEYS).splitlines()[-1]
-    assert ("2 here already" in summary, " 1 imported" in summary) == (True, True), summary
+    assert "2 here already" in summary, summary
+    assert " 1 imported" in summary, summary
     assert f"MinIO is still running on it (process {minio.pid})" in output
     assert re.search(r"unreadable photos/secret: version \S+: encrypted", output)
     assert " 2 imported" in output

@@ -57,7 +57,8 @@ def test_add_keeps_other_tags_and_fails_for_an_object_with_too_many(server, s3, 
     s3.put_object(Bucket=bucket, Key="some", Tagging="kept=1&changed=old")
     s3.put_object(Bucket=bucket, Key="full", Tagging="&".join(f"t{number}=" for number in range(9)))
     failures, errors = tag(bucket, "--add", "changed=new", "--add", "a b=ü")
-    assert (failures, "removes" in errors) == ({"full": "BadRequest"}, False)
+    assert failures == {"full": "BadRequest"}
+    assert "removes" not in errors
     assert server.tags(bucket, "none") == {"changed": "new", "a b": "ü"}
     assert server.tags(bucket, "some") == {"kept": "1", "changed": "new", "a b": "ü"}
     assert len(server.tags(bucket, "full")) == 9

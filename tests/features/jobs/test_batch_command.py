@@ -110,7 +110,8 @@ def test_retention_and_legal_hold_lock_objects(server, s3, batch):
     batch("legal-hold", source, "--set", "on")
     batch("retention", source, "--mode", "governance", "--until", "2d")
     head = s3.head_object(**at)
-    assert (head["ObjectLockLegalHoldStatus"], head["ObjectLockMode"]) == ("ON", "GOVERNANCE")
+    assert head["ObjectLockLegalHoldStatus"] == "ON"
+    assert head["ObjectLockMode"] == "GOVERNANCE"
     assert timedelta(days=1) < head["ObjectLockRetainUntilDate"] - datetime.now(UTC) <= timedelta(days=2)
     batch("retention", source, "--remove", "--bypass-governance")
     assert "--yes" in batch("retention", source, "--mode", "compliance", "--until", "1h", status=2)
@@ -122,7 +123,8 @@ def test_delete_needs_a_confirmation(server, s3, batch, type_in):
     s3.put_object(Bucket=bucket, Key="c", Tagging="old=yes")
     type_in("")
     assert "Delete 3 objects?" in batch("delete", f"s3://{bucket}", status=1)
-    assert (last_job(server)["Status"], keys_of(s3, bucket)) == ("Cancelled", ["a", "b", "c"])
+    assert last_job(server)["Status"] == "Cancelled"
+    assert keys_of(s3, bucket) == ["a", "b", "c"]
     type_in("yes")
     batch("delete", f"s3://{bucket}", "--tag", "old=yes")
     assert keys_of(s3, bucket) == ["a", "b"]
@@ -143,7 +145,8 @@ def test_failures_are_shown_and_their_report_is_a_manifest(server, s3, batch):
     (failed,) = (result["Key"] for result in results if result["TaskExecutionStatus"] == "failed")
     s3.put_object(Bucket=bucket, Key="missing")
     again = batch("delete", "--manifest", f"s3://{REPORTS}/{failed}", "--yes", "--json", status=1)
-    assert (again["succeeded"], keys_of(s3, bucket)) == (1, [])
+    assert again["succeeded"] == 1
+    assert keys_of(s3, bucket) == []
 
 
 def test_manifest_with_three_columns_names_versions(server, s3, batch):
@@ -159,10 +162,8 @@ def test_wrong_first_lines_do_not_decide_the_columns_of_a_manifest(server, s3, b
     lines = ["Photos, exported on May 3, 2026", f"{bucket},x,y", f"{bucket},a", f"{bucket},a"]
     s3.put_object(Bucket=REPORTS, Key="title.csv", Body="\n".join(lines).encode())
     result = batch("untag", "--manifest", f"s3://{REPORTS}/title.csv", "--json", status=1)
-    assert (result["succeeded"], [failure["message"][:6] for failure in result["failures"]]) == (
-        2,
-        ["Line 1", "Line 2"],
-    )
+    assert result["succeeded"] == 2
+    assert [failure["message"][:6] for failure in result["failures"]] == ["Line 1", "Line 2"]
 
 
 def test_manifest_in_json_is_an_inventory(server, batch):

@@ -91,7 +91,8 @@ def test_delete_with_keys_deletes_exactly_the_literal_keys(
     file = tmp_path / "keys.txt"
     file.write_bytes(end.join([*LITERAL, "", LITERAL[0]]).encode(encoding))
     code, output = batch(b"", "delete", f"s3://{bucket}", "--yes", file=str(file))
-    assert (code, "6 of 6 objects succeeded" in output) == (0, True), output
+    assert code == 0, output
+    assert "6 of 6 objects succeeded" in output, output
     assert keys_of(server, bucket) == LOOK_ALIKES
 
 
@@ -99,7 +100,8 @@ def test_keys_need_no_right_to_write_or_list_and_leave_no_version(server, batch)
     bucket = server.bucket("a+b", versions=True)
     user = new_user(server, "tagger", "s3:*Job", "s3:UpdateJobStatus", "s3:PutObjectTagging")
     code, output = batch(b"a+b\nmissing\n", "tag", f"s3://{bucket}", "--set", "a=b", account=user)
-    assert (code, "1 of 2 objects succeeded, 1 failed" in output) == (1, True), output
+    assert code == 1, output
+    assert "1 of 2 objects succeeded, 1 failed" in output, output
     assert server.tags(bucket, "a+b") == {"a": "b"}
     assert len(server.s3.list_object_versions(Bucket=bucket)["Versions"]) == 1
 
@@ -108,7 +110,8 @@ def test_keys_need_no_right_to_write_or_list_and_leave_no_version(server, batch)
 def test_dry_run_lists_keys_that_need_several_requests(server, batch):
     keys = [f"{number:04}{'ü' * 500}" for number in range(400)]
     code, output = batch("\n".join(keys).encode(), "delete", "s3://any", "--dry-run", "--json")
-    assert (code, [task["key"] for task in json.loads(output)["objects"]]) == (0, keys)
+    assert code == 0
+    assert [task["key"] for task in json.loads(output)["objects"]] == keys
 
 
 @pytest.mark.parametrize(
@@ -126,7 +129,8 @@ def test_dry_run_lists_keys_that_need_several_requests(server, batch):
 )
 def test_invalid_keys_or_options_are_refused(batch, data, words, message):
     code, output = batch(data, "delete", *words)
-    assert (code != 0, message in output) == (True, True), output
+    assert code != 0, output
+    assert message in output, output
 
 
 def test_only_the_creator_adds_tasks_in_order_and_before_the_confirmation(server):
@@ -138,7 +142,8 @@ def test_only_the_creator_adds_tasks_in_order_and_before_the_confirmation(server
     assert add_tasks(server, job, "after=1&last=", b"any,b\n") == 200
     assert add_tasks(server, job, "after=2&last=", b"any,c\n") == 400
     described = server.jobs.describe(job)
-    assert (described["Status"], described["ProgressSummary"]["TotalNumberOfTasks"]) == ("Suspended", 2)
+    assert described["Status"] == "Suspended"
+    assert described["ProgressSummary"]["TotalNumberOfTasks"] == 2
 
 
 @pytest.mark.full
@@ -164,5 +169,6 @@ def test_upload_fails_if_it_stalls_or_exceeds_the_limit_of_the_account(tmp_path)
 def test_key_with_white_space_is_used_literally_with_a_note(server, batch, data):
     bucket = server.bucket("a", "b")
     code, output = batch(data, "delete", f"s3://{bucket}", "--yes")
-    assert (code, "standard input, line 2: leading and trailing spaces" in output) == (1, True)
+    assert code == 1
+    assert "standard input, line 2: leading and trailing spaces" in output
     assert keys_of(server, bucket) == ["a"]

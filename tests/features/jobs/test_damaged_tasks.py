@@ -40,4 +40,5 @@ def test_task_of_damaged_object_fails_and_the_others_succeed(server):
     bucket = server.bucket("a", "b", "c")
     damage(server, "UPDATE current SET modified = 1 WHERE key = x'62'")
     progress = server.jobs.wait(server.jobs.create(TAGGING, generated(bucket)))["ProgressSummary"]
-    assert (progress["NumberOfTasksSucceeded"], progress["NumberOfTasksFailed"]) == (2, 1)
+    assert progress["NumberOfTasksSucceeded"] == 2
+    assert progress["NumberOfTasksFailed"] == 1

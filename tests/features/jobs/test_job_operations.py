@@ -97,7 +97,8 @@ def test_retention_and_legal_hold_are_set_and_a_retention_is_removed_only_with_b
     server.jobs.outcomes({"S3PutObjectRetention": {"Retention": retention}}, generated(bucket))
     server.jobs.outcomes({"S3PutObjectLegalHold": {"LegalHold": {"Status": "ON"}}}, generated(bucket))
     head = s3.head_object(Bucket=bucket, Key="a")
-    assert (head["ObjectLockRetainUntilDate"], head["ObjectLockLegalHoldStatus"]) == (until, "ON")
+    assert head["ObjectLockRetainUntilDate"] == until
+    assert head["ObjectLockLegalHoldStatus"] == "ON"
     for bypass, code in ((False, "AccessDenied"), (True, "")):
         removal = {"S3PutObjectRetention": {"Retention": {}, "BypassGovernanceRetention": bypass}}
         assert server.jobs.outcomes(removal, generated(bucket)) == {"a": code}
@@ -171,7 +172,9 @@ def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes
     )
     assert server.jobs.wait(job)["Status"] == "Complete"
     good, *bad = server.jobs.report(job)
-    assert (good["Key"], server.tags(bucket, "a"), server.tags(bucket, "ü")) == ("a", {"seen": "yes"}, {})
+    assert good["Key"] == "a"
+    assert server.tags(bucket, "a") == {"seen": "yes"}
+    assert server.tags(bucket, "ü") == {}
     for number, (row, cause) in enumerate(zip(bad, lines.values(), strict=True), 1):
         assert row["ResultMessage"].startswith(f"Line {number}: ")
         assert cause in row["ResultMessage"]
@@ -235,10 +238,8 @@ def test_filters_select_by_name_size_date_and_class(server, s3):
         assert [*server.jobs.outcomes(TAGGING, generated(bucket, **conditions))] == keys
     for conditions in ({"CreatedAfter": hour}, {"EligibleForReplication": True}):
         failed = server.jobs.wait(server.jobs.create(TAGGING, generated(bucket, **conditions)))
-        assert (failed["Status"], failed["FailureReasons"][0]["FailureCode"]) == (
-            "Failed",
-            "InvalidManifestContent",
-        )
+        assert failed["Status"] == "Failed"
+        assert failed["FailureReasons"][0]["FailureCode"] == "InvalidManifestContent"
 
 
 def of_inventory(location):
@@ -265,7 +266,8 @@ def test_inventory_report_names_each_version_also_the_one_without_id(server, s3)
     manifest = of_inventory({"ObjectArn": arn(f"{REPORTS}/{entry['Key']}"), "ETag": entry["ETag"]})
     s3.put_object(Bucket=bucket, Key=ODD)
     assert server.jobs.outcomes(TAGGING, manifest) == {ODD: ""}
-    assert (server.tags(bucket, ODD, VersionId="null"), server.tags(bucket, ODD)) == ({"seen": "yes"}, {})
+    assert server.tags(bucket, ODD, VersionId="null") == {"seen": "yes"}
+    assert server.tags(bucket, ODD) == {}
     data = json.loads(server.read(REPORTS, entry["Key"]))["files"][0]["key"]
     s3.put_object(Bucket=REPORTS, Key=data, Body=server.read(REPORTS, data)[:-4])
     assert (

@@ -47,7 +47,8 @@ def test_job_that_is_killed_ten_times_copies_each_object_once(tmp_path, listed):
         described = server.jobs.wait(job)
         progress = described["ProgressSummary"]
         counts = progress["NumberOfTasksSucceeded"], progress["NumberOfTasksFailed"]
-        assert (described["Status"], counts) == ("Complete", (len(keys), len(missing)))
+        assert described["Status"] == "Complete"
+        assert counts == (len(keys), len(missing))
         outcomes = [(row["Key"], row["TaskStatus"]) for row in server.jobs.report(job)]
         assert outcomes == [(key, "succeeded") for key in keys] + [(key, "failed") for key in missing]
         versions = server.s3.list_object_versions(Bucket=target)["Versions"]

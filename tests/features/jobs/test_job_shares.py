@@ -79,7 +79,8 @@ def cancel(server, job):
     """It also ends the work, so that the next job of the account is prepared."""
     server.jobs.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Cancelled")
     next_job = server.jobs.create(TAGGING, server.jobs.manifest(b"\n"), Report=NO_REPORT)
-    assert (server.jobs.wait(job)["Status"], server.jobs.wait(next_job)["Status"]) == ("Cancelled", "Failed")
+    assert server.jobs.wait(job)["Status"] == "Cancelled"
+    assert server.jobs.wait(next_job)["Status"] == "Failed"
 
 
 @pytest.fixture(scope="module")

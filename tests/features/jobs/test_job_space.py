@@ -62,10 +62,8 @@ def test_jobs_share_the_limit_and_a_cancelled_job_makes_room(server):
     manifest = server.jobs.manifest([("abc", "a")] * (FITTING * 2 // 3))
     first = prepared(server, manifest)
     second = prepared(server, manifest)
-    assert (first["Status"], second["FailureReasons"][0]["FailureCode"]) == (
-        "Suspended",
-        "TaskStorageExceeded",
-    )
+    assert first["Status"] == "Suspended"
+    assert second["FailureReasons"][0]["FailureCode"] == "TaskStorageExceeded"
     cancel(server, first)
     third = prepared(server, manifest)
     assert third["Status"] == "Suspended"

@@ -38,10 +38,12 @@ def test_job_waits_for_its_confirmation_and_is_described_as_it_was_sent(server):
     sent = {"Operation": TAGGING, "RoleArn": ROLE, "Priority": 7, "Description": "all of them", **manifest}
     assert {name: described[name] for name in sent} == sent
     assert described["JobArn"].endswith(f":job/{job}")
-    assert (described["ProgressSummary"]["TotalNumberOfTasks"], server.tags(bucket, "a")) == (2, {})
+    assert described["ProgressSummary"]["TotalNumberOfTasks"] == 2
+    assert server.tags(bucket, "a") == {}
     confirm(server, job)
     described = server.jobs.wait(job)
-    assert (described["Status"], described["ProgressSummary"]["NumberOfTasksSucceeded"]) == ("Complete", 2)
+    assert described["Status"] == "Complete"
+    assert described["ProgressSummary"]["NumberOfTasksSucceeded"] == 2
     assert described["TerminationDate"] >= described["SuspendedDate"] >= described["CreationTime"]
     for status in ("Ready", "Cancelled"):
         with refused(400, "JobStatusException", "Complete"):
@@ -64,7 +66,8 @@ def test_higher_priority_pauses_a_job_and_a_cancelled_job_reports_what_it_did(se
         **at(long), RequestedJobStatus="Cancelled", StatusUpdateReason="too long"
     )
     described = server.jobs.wait(long)
-    assert (described["Status"], described["StatusUpdateReason"]) == ("Cancelled", "too long")
+    assert described["Status"] == "Cancelled"
+    assert described["StatusUpdateReason"] == "too long"
     assert described["ProgressSummary"]["NumberOfTasksSucceeded"] == len(server.jobs.report(long)) < 20_000
 
 
@@ -75,7 +78,8 @@ def test_job_fails_when_more_than_half_of_1000_tasks_have_failed(server):
     report = {"Enabled": True, "Bucket": arn(REPORTS), "Prefix": "done/", "ReportScope": "FailedTasksOnly"}
     job = server.jobs.create(TAGGING, manifest, Report=report)
     described = server.jobs.wait(job)
-    assert (described["Status"], described["ProgressSummary"]["NumberOfTasksFailed"]) == ("Failed", 666)
+    assert described["Status"] == "Failed"
+    assert described["ProgressSummary"]["NumberOfTasksFailed"] == 666
     assert "above 50%" in described["FailureReasons"][0]["FailureReason"]
     assert [row["TaskStatus"] for row in server.jobs.report(job)] == ["failed"] * 666
 
@@ -94,7 +98,8 @@ def test_unusable_manifest_fails_the_job(server, content, location, code):
     manifest = server.jobs.manifest(content)
     manifest["Manifest"]["Location"] |= location
     described = server.jobs.wait(server.jobs.create(TAGGING, manifest))
-    assert (described["Status"], described["FailureReasons"][0]["FailureCode"]) == ("Failed", code)
+    assert described["Status"] == "Failed"
+    assert described["FailureReasons"][0]["FailureCode"] == code
 
 
 def test_same_token_returns_the_same_job_and_refuses_other_parameters(server):
@@ -147,7 +152,8 @@ def test_jobs_are_listed_by_status_in_pages_and_have_tags(server):
     first = control.list_jobs(**query)
     second = control.list_jobs(**query, NextToken=first["NextToken"])
     assert [job["JobId"] for job in first["Jobs"] + second["Jobs"]] == jobs
-    assert (first["Jobs"][0]["Operation"], "NextToken" in second) == ("S3PutObjectTagging", False)
+    assert first["Jobs"][0]["Operation"] == "S3PutObjectTagging"
+    assert "NextToken" not in second
     with pytest.raises(control.exceptions.InvalidNextTokenException):
         control.list_jobs(**query, NextToken="other")
     assert control.get_job_tagging(**at(jobs[0]))["Tags"] == tags
@@ -207,7 +213,8 @@ def test_job_has_exactly_the_rights_of_its_creator(server, user):
     with refused(403, "AccessDenied", "s3:DescribeJob"):
         control.describe_job(**at(job))
     outcomes = server.jobs.outcomes(TAGGING, manifest, control=user(*rights, *files)[0])
-    assert (outcomes, server.tags(bucket, "theirs/a")) == ({"mine/a": "", "theirs/a": "AccessDenied"}, {})
+    assert server.tags(bucket, "theirs/a") == {}
+    assert outcomes == {"mine/a": "", "theirs/a": "AccessDenied"}
 
 
 def test_job_stops_when_the_key_of_its_creator_is_disabled(server, user):
@@ -277,10 +284,8 @@ def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirm
     ):
         maintain_checksums(database)
         database.execute("UPDATE jobs SET status = 'Ready' WHERE id = ?", (job,))
-    assert (server.jobs.wait(job)["FailureReasons"][0]["FailureCode"], server.tags(bucket, "a")) == (
-        "DryRun",
-        {},
-    )
+    assert server.jobs.wait(job)["FailureReasons"][0]["FailureCode"] == "DryRun"
+    assert server.tags(bucket, "a") == {}
 
 
 def test_user_sees_the_keys_only_of_its_own_jobs(server, user):

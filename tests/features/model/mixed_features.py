@@ -274,7 +274,10 @@ class MixedFeatures:
         prefix = self.chance.choice(("", "", "d/"))
         request = {"to": moment.time.isoformat(), "prefix": prefix, "dry_run": False}
         done = call_admin_api(self.server, "POST", "/buckets/main/undo", request)
-        assert (done["undated"], done["restored_undated"], done["newer"], done["stopped"]) == (0, 0, 0, None)
+        assert done["undated"] == 0
+        assert done["restored_undated"] == 0
+        assert done["newer"] == 0
+        assert done["stopped"] is None
         assert done["lost"] <= len(moment.lost_keys)
         before = self.main.latest
         changes = 0
@@ -293,7 +296,8 @@ class MixedFeatures:
                 assert (key in now) == (key in then), key
                 assert key not in now or self._read(key, now[key].id) == then[key].content, key
         again = call_admin_api(self.server, "POST", "/buckets/main/undo", request | {"dry_run": True})
-        assert (again["restored"], again["deleted"]) == (0, 0)
+        assert again["restored"] == 0
+        assert again["deleted"] == 0
 
     # choices
 

@@ -98,7 +98,8 @@ def test_example_of_aws_cli_configures_notifications(
     put = (f"put-bucket-notification{suffix}", "--notification-configuration")
     aws(*put, "file://notification.json")
     message = webhook[1].get(timeout=60)
-    assert (message["Event"], message["Bucket"]) == ("s3:TestEvent", BUCKET)
+    assert message["Event"] == "s3:TestEvent"
+    assert message["Bucket"] == BUCKET
     (found,) = aws("get-bucket-notification-configuration")["TopicConfigurations"]
     assert found.pop("Id")
     assert found == {"TopicArn": ARN, "Events": ["s3:ObjectCreated:*"]}

@@ -36,7 +36,9 @@ def test_failing_target_is_a_problem_across_a_restart_until_it_works(server, web
     webhook.answer = lambda bucket, key: 503
     server.s3.put_object(Bucket="photos", Key="cat")
     problem = wait_for_problem(server, FAILING)
-    assert (problem["subject"], problem["is_loss"], "503" in problem["text"]) == ("jobs", False, True)
+    assert problem["subject"] == "jobs"
+    assert problem["is_loss"] is False
+    assert "503" in problem["text"]
     wait_for(lambda: server.rows(STORED))
     server.prelude = PATIENT
     assert [(one["id"], one["since"]) for one in problems(server.restart())] == [
@@ -112,7 +114,8 @@ def test_rule_of_a_bucket_that_is_not_a_source_is_a_problem(server, webhook, sta
     start()
     set_webhook(server, webhook, sources=["other"])
     (problem,) = problems(server.restart())
-    assert (problem["kind"], "photos is not one of the sources" in problem["text"]) == (ORPHANED, True)
+    assert problem["kind"] == ORPHANED
+    assert "photos is not one of the sources" in problem["text"]
 
 
 @pytest.mark.system

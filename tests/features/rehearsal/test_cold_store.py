@@ -34,7 +34,8 @@ def test_restore_survives_restart_and_salvage_and_only_archive_refuses_reads(ser
         server.s3.restore_object(**RESTORE)
 
     reply = server.restart(storage={"cold_classes": "accept"}).s3.get_object(**OBJECT)
-    assert (reply["Body"].read(), reply.get("Restore")) == (b"data", None)
+    assert reply["Body"].read() == b"data"
+    assert reply.get("Restore") is None
     with refused(501, "NotImplemented"):
         server.s3.restore_object(**RESTORE)
     assert server.stop() == 0

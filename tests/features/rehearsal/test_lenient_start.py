@@ -70,7 +70,8 @@ async def test_real_store_becomes_lenient_neither_by_call_nor_by_settings(tmp_pa
     app = app_with(tmp_path)
     async with app.lifespan():
         reply = await send(app, FIRST, "PUT", "/_bleepstore/v1/rehearsal/leniency", json={"lenient": True})
-        assert (reply.status_code, (await send(app, INVENTED)).status_code) == (501, 403)
+        assert reply.status_code == 501
+        assert (await send(app, INVENTED)).status_code == 403
     with pytest.raises(StartFailed, match="this store was not created for tests"):
         await app_with(tmp_path, **LENIENT).start()
 
@@ -81,7 +82,8 @@ async def test_set_leniency_needs_the_setting(tmp_path):
     app = app_with(tmp_path, for_tests=True)
     async with app.lifespan():
         reply = await send(app, FIRST, "PUT", "/_bleepstore/v1/rehearsal/leniency", json={"lenient": True})
-        assert (reply.status_code, (await send(app, INVENTED)).status_code) == (501, 403)
+        assert reply.status_code == 501
+        assert (await send(app, INVENTED)).status_code == 403
         assert "--lenient" in reply.json()["message"]
 
 

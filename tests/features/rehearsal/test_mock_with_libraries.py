@@ -97,4 +97,5 @@ def test_library_uses_the_mock_without_pytest(production, environment, program):
     }
     command = [sys.executable, "-c", WITHOUT_PYTEST + program]
     done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""

@@ -58,7 +58,8 @@ def test_several_pages_with_markers_and_folders_are_equal(sides):
         list(pool.map(write, (f"pages/{key}" for key in KEYS)))
     wait_until_sent(server, "source")
     checked = Checked(server, "source", prefix="pages/", target_only=1)
-    assert (checked.findings, +checked.counts) == ([], {"checked": 300})
+    assert checked.findings == []
+    assert +checked.counts == {"checked": 300}
 
 
 def test_deleted_copies_are_missing_and_repaired(sides):

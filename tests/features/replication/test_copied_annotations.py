@@ -47,4 +47,5 @@ def test_annotation_of_a_replica_is_not_copied_back(server, s3):
     wait_until_sent(server, one)
     annotate(s3, other, "b", b"text")
     wait_until_sent(server, other)
-    assert (annotations(s3, one).keys(), annotations(s3, other).keys()) == ({"a"}, {"a", "b"})
+    assert annotations(s3, one).keys() == {"a"}
+    assert annotations(s3, other).keys() == {"a", "b"}

@@ -67,7 +67,8 @@ def test_replica_has_bytes_id_date_headers_and_checksum_of_its_source(server, s3
         ChecksumAlgorithm="SHA256",
     )
     wait_until_sent(server, source)
-    assert (status(s3, source, key), status(s3, copy, key)) == ("COMPLETED", "REPLICA")
+    assert status(s3, source, key) == "COMPLETED"
+    assert status(s3, copy, key) == "REPLICA"
     assert described(s3, copy, key) == described(s3, source, key)
     assert server.read(copy, key) == content(size)
     assert tags_of(s3, copy, key) == {"a": "1", "b c": "+"}
@@ -187,7 +188,8 @@ def test_tag_rule_needs_all_tags_also_if_they_are_added_later(server, s3, source
     s3.delete_object_tagging(Bucket=source, Key="k")
     wait_until_sent(server, source)
     assert exact_histories(s3, copy) == {"k": exact_histories(s3, source)["k"]}
-    assert (server.read(copy, "k"), tags_of(s3, copy, "k")) == (b"late", {})
+    assert server.read(copy, "k") == b"late"
+    assert tags_of(s3, copy, "k") == {}
     assert server.read(copy, "k", VersionId=early) == b"early"
 
 
@@ -264,7 +266,8 @@ def test_change_of_a_replica_goes_back_only_with_replica_modifications(
     put_tags(s3, copy, "a", {"seen": "yes"})
     wait_until_sent(server, copy)
     assert tags_of(s3, source, "a") == ({"seen": "yes"} if modifications == "Enabled" else {})
-    assert (queued(server, source), status(s3, copy, "a")) == ([], "REPLICA")
+    assert queued(server, source) == []
+    assert status(s3, copy, "a") == "REPLICA"
 
 
 def test_encrypted_objects_stay_encrypted_and_kms_needs_its_criteria(server, s3, source, copy):
@@ -280,7 +283,8 @@ def test_encrypted_objects_stay_encrypted_and_kms_needs_its_criteria(server, s3,
     upload_in_parts(server, source, "parts", [content(5 * MIB), b"end"], "kms")
     wait_for(lambda: queued(server, source) == ["UNSUPPORTED"] * 2)
     assert s3.head_object(Bucket=source, Key="customer", **MODES["customer"])["ReplicationStatus"] == "FAILED"
-    assert (sorted(histories(s3, copy)), list(histories(s3, plain))) == (["kms", "parts", "s3"], ["s3"])
+    assert sorted(histories(s3, copy)) == ["kms", "parts", "s3"]
+    assert list(histories(s3, plain)) == ["s3"]
     assert s3.head_object(Bucket=copy, Key="s3")["ServerSideEncryption"] == "AES256"
     for key, data in (("kms", content(MIB)), ("parts", content(5 * MIB) + b"end")):
         assert s3.head_object(Bucket=copy, Key=key)["SSEKMSKeyId"] == f"{ARN}two"
@@ -294,7 +298,8 @@ def test_rule_that_is_deleted_and_added_again_copies_only_the_missing_versions(s
     s3.delete_object(Bucket=copy, Key="first", VersionId=first)
     s3.delete_bucket_replication(Bucket=source)
     s3.put_object(Bucket=source, Key="second")
-    assert (status(s3, source, "first"), status(s3, source, "second")) == (None, None)
+    assert status(s3, source, "first") is None
+    assert status(s3, source, "second") is None
     put_rules(s3, source, rule(copy))
     wait_until_sent(server, source)
     assert list(histories(s3, copy)) == ["second"]

@@ -173,7 +173,8 @@ def test_copy_that_a_client_deletes_at_a_running_bleepstore_stays_deleted(sites)
     both.far.restart()
     wait_until_resolved(both.near)
     both.wait_for_probes()
-    assert (list(histories(both.far.s3, "copy")), problems(both.near)) == (["a"], [])
+    assert list(histories(both.far.s3, "copy")) == ["a"]
+    assert problems(both.near) == []
 
 
 def test_refill_leaves_out_versions_that_the_target_has_expired(sites):

@@ -100,7 +100,8 @@ def test_two_markers_in_a_row_and_marker_without_versions_are_completed(other):
         s3.delete_object(Bucket=bucket, Key=deleted)
     assert settled(other, bucket) == {}
     markers = ["marker"] * (1 if other.name == "minio" else 2)  # MinIO adds none on top of another one
-    assert (other.history(key)[0], sorted(other.history(key))) == ("marker", [etag, *markers])
+    assert other.history(key)[0] == "marker"
+    assert sorted(other.history(key)) == [etag, *markers]
     assert other.history(f"{key}-missing") == (["marker"] if other.name == "seaweedfs" else [])
 
 
@@ -119,7 +120,8 @@ def test_multipart_object_keeps_etag_headers_metadata_and_tags(other):
     version = s3.complete_multipart_upload(**at, MultipartUpload={"Parts": done})
     assert settled(other, bucket) == {}
     copy = other.s3.get_object(Bucket="plain", Key=key)
-    assert (copy["Body"].read(), copy["ETag"]) == (b"".join(parts), version["ETag"])
+    assert copy["Body"].read() == b"".join(parts)
+    assert copy["ETag"] == version["ETag"]
     assert {name: copy[name] for name in described} == described
     metadata = {name.lower(): value for name, value in copy["Metadata"].items()}
     assert metadata == {"who": "me", "bleepstore-version": version["VersionId"]}
@@ -205,7 +207,8 @@ def test_encrypted_object_is_copied_without_keep_encryption(other, mode):
     s3.put_object(Bucket=bucket, Key=key, Body=content(MIB), **MODES[mode])
     assert settled(other, bucket) == {}
     copy = other.s3.get_object(Bucket="plain", Key=key)
-    assert (copy["Body"].read(), copy.get("ServerSideEncryption")) == (content(MIB), None)
+    assert copy["Body"].read() == content(MIB)
+    assert copy.get("ServerSideEncryption") is None
 
 
 def test_encrypted_object_stays_encrypted_or_is_not_copied(other):
@@ -215,7 +218,8 @@ def test_encrypted_object_stays_encrypted_or_is_not_copied(other):
     if other.name == "moto":
         assert settled(other, bucket) == {}
         copy = other.s3.get_object(Bucket="plain", Key=key)
-        assert (copy["Body"].read(), copy["ServerSideEncryption"]) == (b"secret", "AES256")
+        assert copy["Body"].read() == b"secret"
+        assert copy["ServerSideEncryption"] == "AES256"
         return
     if other.name == "minio":
         assert "KMS is not configured" in settled(other, bucket)[key]

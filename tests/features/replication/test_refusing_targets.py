@@ -171,7 +171,8 @@ def test_wrong_secret_fails_with_the_message_of_the_target_until_it_is_mended(
     set_targets(source, far=target(proxy.endpoint, bucket))
     wait_until_sent(source, bucket)
     assert listed(copy, bucket) == listed(source, bucket)
-    assert (status(source.s3, bucket, "key-39"), target_row(source)[0]) == ("COMPLETED", "working")
+    assert status(source.s3, bucket, "key-39") == "COMPLETED"
+    assert target_row(source)[0] == "working"
 
 
 @pytest.mark.parametrize("is_foreign", [False, True], ids=["BleepStore", "foreign"])
@@ -236,7 +237,8 @@ def test_failure_event_names_rule_destination_and_reason(start, bucket, proxy, h
     reasons = {}
     for record in hook.records():
         data = record["replicationEventData"]
-        assert (data["replicationRuleId"], data["destinationBucket"]) == ("to-far-1", "arn:aws:s3:::far")
+        assert data["replicationRuleId"] == "to-far-1"
+        assert data["destinationBucket"] == "arn:aws:s3:::far"
         assert data["requestTime"] <= record["eventTime"]
         reasons[record["s3"]["object"]["key"]] = data["s3Operation"], data["failureReason"]
     assert reasons == {
@@ -267,7 +269,8 @@ version_upload.object_headers = lambda record, *a, **k: 1 / 0 if record.key == "
     source = source_of(start, bucket, target(proxy.endpoint, bucket), broken, retry_interval="1m")
     put(source, bucket, ["a", "b"])
     wait_for(lambda: queued(source, bucket) == ["FAILED"])
-    assert (status(source.s3, bucket, "b"), len(source.log_lines("Traceback"))) == ("COMPLETED", 1)
+    assert status(source.s3, bucket, "b") == "COMPLETED"
+    assert len(source.log_lines("Traceback")) == 1
 
 
 def test_target_that_is_down_leaves_versions_pending_and_delays_nothing_else(start, copy, bucket, proxy):
@@ -285,7 +288,8 @@ def test_target_that_is_down_leaves_versions_pending_and_delays_nothing_else(sta
     put(source, bucket, [f"key-{number}" for number in range(30)])
     wait_for(lambda: len(listed(source, local)) == 31)
     wait_for(lambda: len(writes(proxy)) >= 16)
-    assert (queued(source, bucket).count("PENDING") >= 31, listed(copy, bucket)) == (True, [])
+    assert queued(source, bucket).count("PENDING") >= 31
+    assert listed(copy, bucket) == []
     proxy.disarm()
     proxy.released.set()
     wait_until_sent(source, bucket)

@@ -103,10 +103,14 @@ def test_other_content_differs_and_is_repaired_after_copy_is_deleted(server, s3)
     replace_copy(server, copy, "etag", versions["etag"], b"wrong")
     replace_copy(server, copy, "size", versions["size"], b"shorter?")
     etag, size, summary = json_command(server, source, "--repair", status=1)
-    assert (etag["kind"], etag["detail"][:4], etag["queued"]) == ("differs", "ETag", False)
+    assert etag["kind"] == "differs"
+    assert etag["detail"][:4] == "ETag"
+    assert etag["queued"] is False
     assert size["detail"] == "size 8 instead of 5"
     assert "delete it from the target" in size["not_repairable"]
-    assert (summary["equal"], summary["differs"], summary["not_repairable"]) == (False, 2, 2)
+    assert summary["equal"] is False
+    assert summary["differs"] == 2
+    assert summary["not_repairable"] == 2
     for key, version in versions.items():
         s3.delete_object(Bucket=copy, Key=key, VersionId=version)
     assert repair(server, source).kinds == [("missing", "etag"), ("missing", "size")]
@@ -165,13 +169,16 @@ def test_versions_that_rules_exclude_are_not_reported(server, s3):
     put(s3, source, "tagged", Tagging="copy=yes")
     wait_until_sent(server, source)
     checked = Checked(server, source, deep=1)
-    assert (checked.findings, +checked.counts) == ([], {"checked": 2, "excluded": 4})
+    assert checked.findings == []
+    assert +checked.counts == {"checked": 2, "excluded": 4}
     assert command(server, source, "--prefix", "in/") == [
         f"{source} to {copy}: 1 version checked with the prefix 'in/', equal; 3 excluded: "
         "1 as delete markers, 1 older than the rule, 1 with SSE-KMS"
     ]
     (summary,) = json_command(server, source)
-    assert (summary["equal"], summary["prefix"], summary["deep"]) == (True, "", False)
+    assert summary["equal"] is True
+    assert summary["prefix"] == ""
+    assert summary["deep"] is False
     assert summary["exclusions"] == {"delete_marker": 1, "filter": 1, "older_than_rule": 1, "sse_kms": 1}
 
 
@@ -232,7 +239,9 @@ def test_failed_versions_show_their_errors_and_repair_retries_them_at_once(start
     assert checked.details["denied"].startswith("AccessDenied: ")
     s3.delete_bucket_policy(Bucket=copy)
     denied, unsupported = Checked(server, source, repair=True).findings
-    assert (denied["queued"], unsupported["queued"], "SSE-C" in unsupported["detail"]) == (True, False, True)
+    assert denied["queued"] is True
+    assert unsupported["queued"] is False
+    assert "SSE-C" in unsupported["detail"]
     wait_for(lambda: queued(server, source) == ["UNSUPPORTED"])
 
 
@@ -307,7 +316,8 @@ def test_pages_continue_within_key_and_after_limit_of_findings(server, s3):
         )
     checked = Checked(server, source)
     assert sorted(finding["version"] for finding in checked.findings) == sorted(deleted)
-    assert (+checked.counts, checked.calls > 1) == ({"checked": 1101}, True)
+    assert +checked.counts == {"checked": 1101}
+    assert checked.calls > 1
 
 
 @pytest.mark.full

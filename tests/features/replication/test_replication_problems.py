@@ -55,7 +55,8 @@ def test_local_target_without_versioning_is_a_problem_of_its_account(start):
     server.s3.put_bucket_versioning(Bucket=copy, VersioningConfiguration={"Status": "Suspended"})
     put(server.s3, source, "key")
     problem = wait_for_problem(server, FAILING)
-    assert (problem["subject"][-2:], "versioning enabled" in problem["text"]) == ("/*", True)
+    assert problem["subject"][-2:] == "/*"
+    assert "versioning enabled" in problem["text"]
     server.s3.put_bucket_versioning(Bucket=copy, VersioningConfiguration={"Status": "Enabled"})
     wait_until_resolved(server)
 
@@ -65,7 +66,8 @@ def test_rule_of_a_removed_target_is_a_problem_until_it_is_deleted(start, server
     near = start({"far": target(server.url, copy)})
     put_rules(near.s3, versioned_bucket(near.s3, "photos"), rule("far"))
     (problem,) = problems(set_targets(near))
-    assert (problem["kind"], "photos to far" in problem["text"]) == ("replication-rule-without-target", True)
+    assert problem["kind"] == "replication-rule-without-target"
+    assert "photos to far" in problem["text"]
     near.s3.delete_bucket_replication(Bucket="photos")
     assert problems(near) == []
 

@@ -68,7 +68,9 @@ def test_add_with_versioning_option_takes_addresses_and_prints_json(source, repl
     bucket = versioned_bucket(source.s3)
     copy = plain_bucket(source)
     added = replication("add", f"s3://{bucket}/raw/", f"s3://{copy}", "--versioning", "--json")
-    assert (added["rule"], added["change"], added["versioning_enabled"]) == (f"to-{copy}", "added", [copy])
+    assert added["rule"] == f"to-{copy}"
+    assert added["change"] == "added"
+    assert added["versioning_enabled"] == [copy]
     (rule,) = source.s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"]
     assert rule["Filter"] == {"Prefix": "raw/"}
     assert "'raw/'" in replication("check", f"s3://{bucket}/raw/", "--target", f"s3://{copy}")

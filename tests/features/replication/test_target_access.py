@@ -184,7 +184,8 @@ def test_temporary_errors_inside_a_200_do_not_fail_the_version(copy, bucket, sou
             far.arm(act, method="POST", target="uploadId")
         upload_in_parts(source, bucket, "parts", [b"part"])
         wait_for(lambda: queued(source, bucket) in ([], ["FAILED"]))
-        assert (status(source.s3, bucket, "parts"), copy.read(bucket, "parts")) == ("COMPLETED", b"part")
+        assert status(source.s3, bucket, "parts") == "COMPLETED"
+        assert copy.read(bucket, "parts") == b"part"
         assert [request.method for request in writes(far)] == ["POST", "PUT", *["POST"] * 5]
 
 

@@ -96,6 +96,7 @@ def test_goaccess_reads_all_lines(server: Server, tmp_path: Path) -> None:
     subprocess.run([GOACCESS, str(tmp_path / "log"), *options], check=True, timeout=120, capture_output=True)
     found = json.loads(report.read_text())
     assert not invalid.exists() or invalid.read_text() == ""
-    assert (found["general"]["valid_requests"], found["general"]["failed_requests"]) == (len(lines), 0)
+    assert found["general"]["valid_requests"] == len(lines)
+    assert found["general"]["failed_requests"] == 0
     statuses = {one["data"].partition(" ")[0] for one in found["status_codes"]["data"][0]["items"]}
     assert "200" in statuses

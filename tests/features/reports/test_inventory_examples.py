@@ -92,9 +92,13 @@ def test_examples_of_aws_cli_configure_reports(run: Any) -> None:
     assert listing["InventoryConfigurationList"] == [daily]
 
     (report,) = ok("inventory", "run", BUCKET)["reports"]
-    assert (report["id"], report["destination"], report["rows"]) == ("2", BUCKET, 0)
+    assert report["id"] == "2"
+    assert report["destination"] == BUCKET
+    assert report["rows"] == 0
     (listed,) = ok("inventory", "list")["inventories"]
-    assert (listed["bucket"], listed["id"], listed["last_manifest"]) == (BUCKET, "2", report["manifest"])
+    assert listed["bucket"] == BUCKET
+    assert listed["id"] == "2"
+    assert listed["last_manifest"] == report["manifest"]
     keys = [one["Key"] for one in ok("list-objects-v2", "--bucket", BUCKET)["Contents"]]
     assert len(keys) == 4
     (report,) = ok("inventory", "run", BUCKET, "2")["reports"]

@@ -61,14 +61,16 @@ def test_assumptions_and_text_order_are_reported_on_standard_error(server):
     assumed, note = result.stderr.splitlines()
     assert result.stdout == "9\n"
     assert "windows-1251, and the first 2 lines are not part of the table (change with --encoding" in assumed
-    assert ("compared as text" in note, "CAST(s.люди AS INT)" in note) == (True, True)
+    assert "compared as text" in note
+    assert "CAST(s.люди AS INT)" in note
 
 
 @pytest.mark.full
 def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
     options = ("--encoding", "cp1251", "--skip-lines", "4", "--no-header", "--csv")
     result = sql(server, "report.csv", *options)
-    assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
+    assert result.stdout == "Тула,100\nУфа,52\n"
+    assert result.stderr == ""
 
 
 @pytest.mark.full
@@ -79,7 +81,8 @@ def test_items_of_json_array_are_rows(server):
 @pytest.mark.full
 def test_rows_without_values_are_reported(server):
     result = sql(server, "cities.json", "SELECT s.town FROM S3Object[*][*] s")
-    assert (result.stdout, "2 row(s) have none of the selected values" in result.stderr) == ("", True)
+    assert result.stdout == ""
+    assert "2 row(s) have none of the selected values" in result.stderr
 
 
 @pytest.mark.full
@@ -112,18 +115,22 @@ def test_options_name_the_format_of_a_long_result(server):
 )
 def test_error_is_one_line(server, arguments, words):
     result = sql(server, *arguments)
-    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1)
+    assert result.returncode == 2
+    assert result.stdout == ""
+    assert result.stderr.count("\n") == 1
     assert all(word in result.stderr for word in words), result.stderr
 
 
 @pytest.mark.full
 def test_server_without_plugin_names_the_package(server_without_select):
     result = sql(server_without_select, "cities.json")
-    assert (result.returncode, "install the package bleepstore-select" in result.stderr) == (2, True)
+    assert result.returncode == 2
+    assert "install the package bleepstore-select" in result.stderr
 
 
 @pytest.mark.full
 def test_spaces_in_header_and_decimal_commas_are_named_as_causes(server):
     assert 'Write " city", or TRIM(" city")' in sql(server, "typed.csv", "SELECT city FROM S3Object").stderr
     result = sql(server, "prices.csv", "SELECT SUM(price) FROM S3Object")
-    assert (result.returncode, "decimal comma" in result.stderr) == (2, True)
+    assert result.returncode == 2
+    assert "decimal comma" in result.stderr

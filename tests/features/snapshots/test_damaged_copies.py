@@ -17,6 +17,7 @@ def test_snapshot_add_and_remove_print_salvage_and_the_object_stays(server):
     assert "bleepstore salvage" in command(server, "snapshot", "add", bucket, "tuesday", status=2)
     assert "bleepstore salvage" in command(server, "snapshot", "remove", bucket, "monday", "--yes", status=2)
     server.s3.put_object(Bucket=bucket, Key="c")
-    assert (snapshot_names(server, bucket), server.read(bucket, "a")) == ([], b"a")
+    assert snapshot_names(server, bucket) == []
+    assert server.read(bucket, "a") == b"a"
     with closing(sqlite3.connect(server.directory / "data/metadata.db", timeout=60)) as database, database:
         database.execute("UPDATE blobs SET refs = 2")  # the fixture checks all rows at its end

@@ -33,7 +33,8 @@ def bucket(server):
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(public))
     server.s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration={"IndexDocument": {"Suffix": "index"}})
     yield bucket
-    assert (server.keys(bucket), snapshot_names(server, bucket)) == (["live"], ["monday"])
+    assert server.keys(bucket) == ["live"]
+    assert snapshot_names(server, bucket) == ["monday"]
 
 
 @pytest.mark.parametrize("value", ["@", "../monday", "0" * 19, "monday,monday", "tuesday", ""])
@@ -117,7 +118,8 @@ def test_header_that_is_added_to_a_presigned_url_is_refused(server, bucket, vers
     ):
         url = urlsplit(s3.generate_presigned_url(operation, {"Bucket": bucket, **more}))
         reply = Unsigned(server).ask(method, f"{url.path}?{url.query}", **header)
-        assert (reply.error(), b"<HeadersNotSigned>" in reply.body) == ((403, "AccessDenied"), True)
+        assert reply.error() == (403, "AccessDenied")
+        assert b"<HeadersNotSigned>" in reply.body
 
 
 def test_anonymous_client_reaches_no_snapshot_of_a_public_bucket(server, bucket):

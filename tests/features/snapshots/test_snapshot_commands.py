@@ -35,7 +35,8 @@ def test_commands_take_list_fork_and_remove_a_snapshot(server):
     assert f"forked {bucket}@monday to {trial}: 2 objects, 3 B" in printed
     assert f"warning: The policy of {bucket} has a Deny statement" in printed
     assert "removed" in command(server, "snapshot", "remove", bucket, "monday", "--yes")
-    assert (snapshot_names(server, bucket), server.keys(trial)) == ([], ["a", "bc"])
+    assert snapshot_names(server, bucket) == []
+    assert server.keys(trial) == ["a", "bc"]
 
 
 def test_commands_refuse_an_empty_snapshot_name_and_an_unconfirmed_removal(server):
@@ -47,7 +48,9 @@ def test_commands_refuse_an_empty_snapshot_name_and_an_unconfirmed_removal(serve
     assert "--yes" in command(server, "snapshot", "remove", bucket, name, status=2)
     assert "only a whole bucket" in command(server, "snapshot", "add", f"{bucket}/folder", status=2)
     forked = json.loads(command(server, "fork", f"{bucket}@{name}", new_name(), "--json"))
-    assert (forked["source"], forked["snapshot"], forked["warnings"]) == (bucket, name, [])
+    assert forked["source"] == bucket
+    assert forked["snapshot"] == name
+    assert forked["warnings"] == []
 
 
 def test_invalid_and_taken_names_are_refused(server):
@@ -92,4 +95,5 @@ def test_quota_refuses_the_copy_and_nothing_remains(server):
     assert try_fork(server, bucket, account=THIRD, name=trial)[1]["code"] == "QuotaExceeded"
     reply = Wire(server, THIRD).ask("PUT", f"/{trial}", b"", x_tigris_fork_source_bucket=bucket)
     assert reply.error()[1] == "QuotaExceeded"
-    assert (snapshot_names(server, bucket), Wire(server).ask("HEAD", f"/{trial}").status) == (["monday"], 404)
+    assert snapshot_names(server, bucket) == ["monday"]
+    assert Wire(server).ask("HEAD", f"/{trial}").status == 404

@@ -148,7 +148,8 @@ def test_fork_warns_of_the_denies_that_it_does_not_have(server):
     assert try_fork(server, bucket, name=f"{bucket}-covered")[1]["warnings"] == []
     (of_user,) = try_fork(server, bucket)[1]["warnings"]
     (without_name,) = try_fork(server, bucket, account=keys)[1]["warnings"]
-    assert (user in of_user, user in without_name) == (True, False)
+    assert user in of_user
+    assert user not in without_name
     statement = deny("s3:DeleteObject", f"{bucket}/*") | {"Principal": "*", "Sid": "Keep"}
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     assert "statement 1 (Keep)" in try_fork(server, bucket)[1]["warnings"][0]
@@ -162,4 +163,5 @@ def test_fork_of_a_public_bucket_is_private_and_hides_its_source_from_others(ser
     assert [anonymous.ask("GET", f"/{trial}{rest}").status for rest in ("", "/a")] == [403, 403]
     server.s3.put_bucket_acl(Bucket=trial, ACL="public-read")
     reply = anonymous.ask("HEAD", f"/{trial}")
-    assert (reply.status, "x-tigris-fork-source-bucket" in reply.headers) == (200, False)
+    assert reply.status == 200
+    assert "x-tigris-fork-source-bucket" not in reply.headers

@@ -39,16 +39,16 @@ def test_client_takes_reads_forks_and_deletes_a_snapshot(server):
         read(s3, bucket, "added", version)
     with tigris.TigrisSnapshot(s3, bucket, version):
         for page in (s3.list_objects(Bucket=bucket), s3.list_objects_v2(Bucket=bucket)):
-            assert (page["Name"], [one["Key"] for one in page["Contents"]]) == (
-                bucket,
-                ["changed", "deleted"],
-            )
+            assert page["Name"] == bucket
+            assert [one["Key"] for one in page["Contents"]] == ["changed", "deleted"]
 
     tigris.create_fork(s3, trial, bucket, version)
     info = tigris.get_bucket_info(s3, trial)
-    assert (info["fork_source_bucket"], info["fork_source_snapshot"]) == (bucket, version)
+    assert info["fork_source_bucket"] == bucket
+    assert info["fork_source_snapshot"] == version
     tigris.delete_snapshot(s3, bucket, version)
-    assert (listed(s3, bucket), server.read(trial, "changed")) == ([], b"old")
+    assert listed(s3, bucket) == []
+    assert server.read(trial, "changed") == b"old"
     tigris.force_delete_bucket(s3, trial)
     with refused(404, "NoSuchBucket"):
         server.keys(trial)
@@ -62,7 +62,8 @@ def test_fork_and_source_change_independently(server):
     tigris.create_fork(s3, trial, bucket)
     s3.delete_object(Bucket=bucket, Key="a")
     s3.put_object(Bucket=trial, Key="b", Body=b"changed")
-    assert (server.read(trial, "a"), server.read(bucket, "b")) == (b"a", b"b")
+    assert server.read(trial, "a") == b"a"
+    assert server.read(bucket, "b") == b"b"
     assert tigris.get_bucket_info(s3, trial)["fork_source_snapshot"] is None
     with refused(409, "BucketAlreadyOwnedByYou"):
         tigris.create_fork(s3, trial, bucket)
@@ -130,7 +131,8 @@ def test_snapshot_has_the_latest_versions_and_no_headers_of_the_live_object(serv
     version = snapshot(s3, bucket)
     s3.delete_object(Bucket=bucket, Key="kept")
     reply = tigris.get_object_from_snapshot(s3, bucket, "kept", version)
-    assert (reply["Body"].read(), reply.keys() & {"VersionId", "Expiration"}) == (b"second", set())
+    assert reply["Body"].read() == b"second"
+    assert reply.keys() & {"VersionId", "Expiration"} == set()
     with refused(404, "NoSuchKey") as caught:
         read(s3, bucket, "hidden", version)
     assert "x-amz-delete-marker" not in caught.value.response["ResponseMetadata"]["HTTPHeaders"]

@@ -91,8 +91,6 @@ def test_options_that_ask_for_no_more_than_s3_does_work(server):
     tigris.create_bucket(s3, bucket, default_storage_class="STANDARD", regions=["fra"])
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
     assert tigris.migrate_object(s3, bucket, "k")["ContentLength"] == 1
-    assert (tigris.is_object_migrated(s3, bucket, "k"), tigris.get_restore_info(s3, bucket, "k")) == (
-        True,
-        None,
-    )
+    assert tigris.is_object_migrated(s3, bucket, "k") is True
+    assert tigris.get_restore_info(s3, bucket, "k") is None
     assert tigris.list_objects_from_source(s3, bucket, "tigris")["KeyCount"] == 1

@@ -76,7 +76,9 @@ def assert_headers_get_501(server, bucket):
 def test_kernel_finishes_the_copies_without_the_feature(held, tmp_path, state):
     bucket = held.bucket(*OBJECTS)
     _, snapshot = admin_call(held, "POST", f"/buckets/{bucket}/snapshots", {"name": "monday"})
-    assert (snapshot["state"], snapshot["objects"], snapshot["remaining"]) == ("copying", 2, 3)
+    assert snapshot["state"] == "copying"
+    assert snapshot["objects"] == 2
+    assert snapshot["remaining"] == 3
     assert Wire(held).ask("PUT", "/trial", b"", x_tigris_fork_source_bucket=bucket).status == 200
     assert in_snapshot(held, "GET", f"/{bucket}/a").error() == (503, "ServiceUnavailable")
     assert Wire(held).ask("GET", "/trial/a").error() == (503, "ServiceUnavailable")
@@ -117,7 +119,8 @@ def test_commands_wait_for_the_copy_and_fail_if_it_vanishes(held, tmp_path):
         finally:
             (tmp_path / "continue").touch()
         assert json.loads(forking.result()).items() >= {"state": "ready", "objects": len(OBJECTS)}.items()
-    assert (snapshot_names(held, bucket), held.keys("trial")) == ([], OBJECTS)
+    assert snapshot_names(held, bucket) == []
+    assert held.keys("trial") == OBJECTS
 
 
 @pytest.mark.full

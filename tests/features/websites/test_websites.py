@@ -109,7 +109,8 @@ def test_path_gets_page_redirect_or_error_document(visit, path, status, result):
 def test_redirect_of_odd_folder_leads_to_its_index(visit, path):
     assert visit(f"/{path}")[:2] == (302, f"/{path}/")
     status, page, _ = visit(f"/{path}/")
-    assert (status, page in ODD) == (200, True)
+    assert status == 200
+    assert page in ODD
 
 
 def test_rules_keep_plus_signs_and_encode_percent_signs(visit, configure):
@@ -134,7 +135,8 @@ def test_signatures_are_ignored(visit, s3):
 @pytest.mark.parametrize("method", ["PUT", "POST", "DELETE"])
 def test_writes_are_refused(visit, method):
     status, _, headers = visit("/index.html", method)
-    assert (status, headers["allow"]) == (405, "GET, HEAD")
+    assert status == 405
+    assert headers["allow"] == "GET, HEAD"
 
 
 def test_ranges_and_conditions_apply_only_to_requested_object(visit):
@@ -150,7 +152,8 @@ def test_ranges_and_conditions_apply_only_to_requested_object(visit):
 def test_private_error_document_is_replaced_by_escaped_page(visit, configure):
     configure(**INDEX, ErrorDocument={"Key": "private/404.html"})
     status, page, headers = visit("/%3Cb%3E")
-    assert (status, headers["content-type"]) == (404, "text/html; charset=utf-8")
+    assert status == 404
+    assert headers["content-type"] == "text/html; charset=utf-8"
     assert "<li>Key: &lt;b&gt;</li>" in page
     assert "private" not in page
 
@@ -159,7 +162,8 @@ def test_missing_bucket_or_configuration_is_404(visit, s3):
     assert "Code: NoSuchBucket" in visit("/", host="no.example")[1]
     s3.delete_bucket_website(Bucket="site")
     status, page, _ = visit("/", accept="text/html", user_agent="Mozilla/5.0")
-    assert (status, "Code: NoSuchWebsiteConfiguration" in page) == (404, True)
+    assert status == 404
+    assert "Code: NoSuchWebsiteConfiguration" in page
 
 
 def test_private_bucket_shows_only_objects_with_public_acl(visit, s3):
@@ -191,7 +195,8 @@ def test_first_matching_rule_redirects(visit, configure, s3):
     assert visit("/old//other.example")[1] == f"http://{HOST}//other.example"
     assert visit("/one", host=f"{HOST}:81")[1] == f"https://{HOST}/x"
     assert visit("/missing")[:2] == (302, "http://app.example/#!/missing")
-    assert (visit("/")[0], visit("/private/")[0]) == (200, 403)
+    assert visit("/")[0] == 200
+    assert visit("/private/")[0] == 403
 
 
 def test_cors_rules_apply(visit, s3):
@@ -257,4 +262,5 @@ def test_invalid_configuration_is_refused(configure, website, code):
 def test_invalid_setting_is_refused(websites, tmp_path):
     (tmp_path / "bleepstore.yaml").write_text(f"server:\n  websites: {{{websites}}}\n")
     result = run_command("config", "check", cwd=tmp_path)
-    assert (result.returncode, "server.websites" in result.stderr) == (2, True)
+    assert result.returncode == 2
+    assert "server.websites" in result.stderr

@@ -162,7 +162,8 @@ def test_forced_command_replaces_a_log_without_a_leader(tmp_path: Path) -> None:
             "answers",
         )
         code, text = restart_log(nodes[0])
-        assert (code, "use --force" in text) == (2, True), text
+        assert code == 2, text
+        assert "use --force" in text, text
         code, text = restart_log(nodes[0], "--force")
         assert code == 0, text
         check_all_writes(nodes)
@@ -176,7 +177,8 @@ def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
         wait_for_result((damaged, behind))
         start(intact)
         code, text = restart_log(behind)
-        assert (code, "all nodes must be running this release" in text) == (2, True), text
+        assert code == 2, text
+        assert "all nodes must be running this release" in text, text
         intact.stop()
         intact.code = {}
         start(intact)

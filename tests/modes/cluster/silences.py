@@ -165,7 +165,8 @@ def read(node: Node, written: Iterable[tuple[float, str, bytes]]) -> None:
     with S3Client(node.port) as s3:
         for _, key, body in written:
             answer = s3.ask("GET", f"/{BUCKET}/{key}")
-            assert (answer.status, answer.body) == (200, body), f"{key} at {node.name}: {answer.status}"
+            assert answer.status == 200, f"{key} at {node.name}: {answer.status}"
+            assert answer.body == body, f"{key} at {node.name}: {answer.status}"
 
 
 def create_bucket(node: Node) -> None:

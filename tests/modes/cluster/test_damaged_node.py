@@ -68,7 +68,8 @@ def check_repaired(node: Node) -> None:
     assert [s3.get_object(Bucket="bucket", Key=key)["Body"].read().decode() for key in KEYS] == KEYS
     with closing(connect(database(node), read_only=True)) as db:
         db.execute("BEGIN")
-        assert (find_damage(db), checksummed_tables(db)) == ([], [*CHECKSUMMED])
+        assert find_damage(db) == []
+        assert checksummed_tables(db) == [*CHECKSUMMED]
     assert not [*database(node).parent.glob("metadata.db-damaged*"), *database(node).parent.glob("*-copy-*")]
 
 

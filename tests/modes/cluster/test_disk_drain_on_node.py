@@ -33,6 +33,7 @@ def test_drain_of_a_nodes_first_disk_keeps_all_its_copies(tmp_path: Path) -> Non
             result = run_command("disks", action, data, folder, "--config", node.configure())
             assert result.returncode == 0, result.stderr
         assert "is drained" in node.log.read_text()
-        assert (node.files(), {path.name for path in disk.glob("blobs/*/*")}) == ([], names)
+        assert node.files() == []
+        assert {path.name for path in disk.glob("blobs/*/*")} == names
         with closing(client(node)) as s3:
             assert all(s3.get_object(Bucket="photos", Key=key)["Body"].read() == body for key in keys)

@@ -55,7 +55,8 @@ class Cluster(NamedTuple):
             check_versions(client(node, ATTEMPTS), self.versions)
         self.wait_until_equal()
         for node in self.nodes:
-            assert (self.exposed(node.directory), node.tracebacks) == ([], [])
+            assert self.exposed(node.directory) == []
+            assert node.tracebacks == []
 
     def wait_until_equal(self) -> None:
         wait_for(

@@ -174,7 +174,8 @@ def check_partition(cluster: Cluster) -> None:
         assert reply["ResponseMetadata"]["HTTPHeaders"]["connection"] == "close"
 
         assert last_ready.result() - began == pytest.approx(READY_SECONDS, abs=SLACK)
-        assert (strong_read.result(), strong_use.result()) == (503, 503)
+        assert strong_read.result() == 503
+        assert strong_use.result() == 503
 
     check_return(cluster, isolated, secrets)
 

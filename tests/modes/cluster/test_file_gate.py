@@ -51,9 +51,11 @@ def test_node_with_empty_disk_is_ready_and_passes_the_gate_only_with_its_files(t
         assert "still fetches" in run("health", node.url, "--files", status=1)
         released.touch()
         outcome = json.loads(run("health", node.url, "--files", "--wait", PATIENCE, "--json"))
-        assert (outcome["ready"], outcome["files"]) == (True, "complete")
+        assert outcome["ready"] is True
+        assert outcome["files"] == "complete"
         copies = Counter(file for one in nodes for file in one.files())
-        assert (len(copies), min(copies.values())) == (20, 2)
+        assert len(copies) == 20
+        assert min(copies.values()) == 2
 
 
 def test_nodes_with_several_workers_pass_after_all_were_restarted(tmp_path):

@@ -123,7 +123,8 @@ def test_waiting_node_gives_its_reason_to_cluster_status_and_stops_at_sigterm(tm
         first.launch()
         first.wait_for_line("no answer from")
         done = first.command("cluster", "status")
-        assert (done.returncode, "is waiting: a new store" in done.stderr) == (2, True), done.stderr
+        assert done.returncode == 2, done.stderr
+        assert "is waiting: a new store" in done.stderr, done.stderr
         assert first.stop() == 0
         assert "Traceback" not in first.log.read_text()
 

@@ -39,18 +39,21 @@ def test_cluster_survives_another_failure_after_the_rescue_of_its_log(tmp_path: 
         wait_for(lambda: "zone a has 2 of the 4 nodes" in cluster(in_b, "status")[1], "all zones", PATIENCE)
         assert "Warning: zone a has 2 of the 4 nodes" in status_command(in_b).stdout
         code, text = cluster(in_b, "rescue-log")
-        assert (code, "nothing was changed" in text) == (2, True), text
+        assert code == 2, text
+        assert "nothing was changed" in text, text
 
         lose_zone(nodes)
         write(in_b, "during")
         code, text = cluster(in_b, "rescue-log")  # the nodes of the zone may still return
-        assert (code, "nothing was changed" in text) == (2, True), text
+        assert code == 2, text
+        assert "nothing was changed" in text, text
 
         start(first, second)
         _, *printed = shlex.split(wait_for_kind(in_c, KIND)["remedy"].split("`")[1])
         assert status_command(in_b).returncode == 1
         done = run_command(*printed, timeout=PATIENCE)
-        assert (printed[:2], done.returncode) == (["cluster", "rescue-log"], 0), done.stderr
+        assert printed[:2] == ["cluster", "rescue-log"], done.stderr
+        assert done.returncode == 0, done.stderr
         wait_for_log_in_all_zones(nodes)
 
         in_b.kill()
@@ -72,7 +75,8 @@ def test_rescue_waits_until_three_members_run(tmp_path: Path) -> None:
             assert code == 0, text
         assert wait_for_kind(in_b, KIND)["remedy"].startswith("First add nodes")
         code, text = cluster(in_b, "rescue-log")
-        assert (code, "first add nodes" in text) == (2, True), text
+        assert code == 2, text
+        assert "first add nodes" in text, text
 
         start(first)
         shell_of(in_c).run("cluster rescue-log")

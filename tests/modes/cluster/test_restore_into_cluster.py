@@ -54,11 +54,13 @@ def test_jobs_wait_and_numbers_rise_after_restore_export_and_leave(tmp_path: Pat
         run("backup", data, tmp_path / "second", "--config", node.configure())
         assert status(nodes[2])["last_backup"] is not None
         protection = status(nodes[2])["protection"]
-        assert (protection["copies"], protection["backup"]["place"]) == (2, str(tmp_path / "second"))
+        assert protection["copies"] == 2
+        assert protection["backup"]["place"] == str(tmp_path / "second")
         run("backup", data, "nas:/backups", "--config", node.configure(), status=2)
         assert [problem["kind"] for problem in status(nodes[2])["problems"]] == ["backup-failed"]
         code, text = cluster(nodes[2], "status")
-        assert (code, "nas:/backups" in text) == (1, True), text
+        assert code == 1, text
+        assert "nas:/backups" in text, text
         run("backup", data, "nas:/backups", "--ended", "--config", node.configure())
         wait_until_green(nodes[2])
 
@@ -68,11 +70,13 @@ def test_jobs_wait_and_numbers_rise_after_restore_export_and_leave(tmp_path: Pat
         assert "1 object" in run(*(tmp_path / "before" if word == "NEW" else word for word in words))
 
         code, text = cluster(node, "export", str(tmp_path / "exported"))
-        assert (code, f"{job}: S3DeleteObject" in text) == (0, True), text
+        assert code == 0, text
+        assert f"{job}: S3DeleteObject" in text, text
         assert node.stop() == 0
         in_cluster = state(data)
         code, text = cluster(node, "leave", str(data))
-        assert (code, f"{job}: S3DeleteObject" in text) == (0, True), text
+        assert code == 0, text
+        assert f"{job}: S3DeleteObject" in text, text
     states = [in_cluster, state(tmp_path / "exported"), state(data)]
     assert [status for _, status in states] == ["Ready", "Suspended", "Suspended"]
     assert states[0][0] < states[1][0] < states[2][0]

@@ -124,7 +124,8 @@ def test_node_with_another_key_file_refuses_the_keys_and_is_a_problem(nodes, key
     write_key_files([third], "another key, which only this node has")
     assert reads_of_all(third.url, keys) == WORKING | dict.fromkeys(KEYS | USER_SESSIONS, UNKNOWN_KEY)
     problem = wait_for_problem(first, "user-key-file")
-    assert (problem["node"], keys["chosen"].user in problem["text"]) == (node_id(third), True)
+    assert problem["node"] == node_id(third)
+    assert keys["chosen"].user in problem["text"]
     write_key_files([third])
     assert reads_of_all(third.url, keys) == WORKING
     wait_until_resolved(first, "user-key-file")
@@ -160,7 +161,8 @@ def test_newer_keys_are_refused_until_the_last_node_is_upgraded(tmp_path):
         wait_until_applied(nodes)
         assert len(iam.list_access_keys(UserName=user.user)["AccessKeyMetadata"]) == 3
         assert {reads(node.url, pair) for node in nodes for pair in keys} == {ALL}
-        assert (reads(new.url, session), reads(other.url, session)) == (NARROWED, NARROWED)
+        assert reads(new.url, session) == NARROWED
+        assert reads(other.url, session) == NARROWED
         assert "" not in reads(old.url, session)
         wait_for(lambda: len({node.tables()["iam"] for node in nodes}) == 1, "equal users")
         assert max(levels(nodes)) <= LEVEL_OF_RELEASE

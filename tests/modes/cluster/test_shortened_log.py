@@ -37,15 +37,18 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
             assert Wire(node).ask("GET", "/_bleepstore/health/ready").status == 503
         wait_for(lambda: len(damaged.processes) == 1, "end of the log server")
         code, text = restart_log(behind)
-        assert (code, "may have the latest writes" in text) == (2, True), text
+        assert code == 2, text
+        assert "may have the latest writes" in text, text
         start(intact)
         shell_of(behind).run("cluster restart-log")
         check_all_writes([intact, damaged, behind])
         kept = [any(node.directory.rglob("metadata.db-replaced")) for node in (intact, damaged, behind)]
-        assert (sum(kept), kept[2]) == (2, True)
+        assert sum(kept) == 2
+        assert kept[2] is True
         wait_until_resolved(behind)
         code, text = restart_log(behind)
-        assert (code, "the log works" in text) == (2, True), text
+        assert code == 2, text
+        assert "the log works" in text, text
 
 
 @pytest.mark.full

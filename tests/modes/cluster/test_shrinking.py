@@ -153,13 +153,15 @@ def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_pa
         assert third.stop() == 0
         third.start()
         wait_until_green(first)
-        assert ("no new files" in cluster(first, "status")[1], third.files()) == (True, [])
+        assert "no new files" in cluster(first, "status")[1]
+        assert third.files() == []
         assert json.loads(succeed(first, "drain", "--undo", name, "--json"))["state"] == "keeping"
         wait_for(lambda: len(third.files()) == 4 and copies(nodes) == {1}, "files back on the node")
 
         assert third.stop() == 0
         code, text = cluster(first, "remove", name)
-        assert (code, "last copy of 4 files" in text) == (2, True), text
+        assert code == 2, text
+        assert "last copy of 4 files" in text, text
         assert json.loads(succeed(first, "remove", "--force", name, "--json"))["removed"] == name
         assert cluster(first, "status")[0] == 1
         assert wait_for_kind(first, "files-without-copy")["severity"] == "critical"
@@ -179,7 +181,8 @@ def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses
         wait_until_green(second)
         wait_until_resolved(second)
         code, text = cluster(second, "drain", node_id(third))
-        assert (code, f"{node_id(old)}: runs a release that cannot drain" in text) == (2, True), text
+        assert code == 2, text
+        assert f"{node_id(old)}: runs a release that cannot drain" in text, text
         third.kill()
         assert "can check" not in succeed(second, "remove", node_id(third))
         wait_for(lambda: len(safe_files([old, second])) >= len(keys), "second copies")

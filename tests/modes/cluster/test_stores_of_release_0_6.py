@@ -59,7 +59,8 @@ def check_problem(host, kind):
     problem = wait_for(lambda: host.problems().get(kind), kind)
     assert host.command("cluster", "status").returncode == 1
     done = host.command("status")
-    assert (done.returncode, kind in done.stdout) == (1, True), done.stdout + done.stderr
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert kind in done.stdout, done.stdout + done.stderr
     assert is_ready(host)
     return problem
 
@@ -193,7 +194,8 @@ def test_separate_stores_stay_separate_until_the_steps_of_their_problem(tmp_path
                 assert done.returncode == 0, done.stdout + done.stderr
         others[1].kill()
         refused = others[1].command("cluster", "export", tmp_path / "ambiguous")
-        assert (refused.returncode, "different stores" in refused.stderr) == (2, True), refused.stderr
+        assert refused.returncode == 2, refused.stderr
+        assert "different stores" in refused.stderr, refused.stderr
         others[1].lose_disk()
         others[1].launch()
         others[1].wait_for_line("belong to different stores")

@@ -41,7 +41,8 @@ def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Pat
         stopped = nodes[3:]
         wait_until_green(first)
         code, text = cluster(first, "status")
-        assert (code, ADVICE in text) == (0, True)
+        assert code == 0
+        assert ADVICE in text
         assert ADVICE in printed_status(first)
 
         for node in stopped:
@@ -50,7 +51,8 @@ def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Pat
         assert problem["severity"] == "critical"
         assert all(node_id(node) in problem["text"] for node in stopped)
         (listed,) = [one for one in status(first)["problems"] if one["kind"] == "files-unreachable"]
-        assert (listed["severity"], listed["text"]) == ("critical", problem["text"])
+        assert listed["severity"] == "critical"
+        assert listed["text"] == problem["text"]
         assert listed["since"] is not None
 
 

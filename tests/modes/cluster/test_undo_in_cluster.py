@@ -60,7 +60,8 @@ def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None
         )
         assert undo.returncode == 0, undo.stderr
         counts = json.loads(undo.stdout)
-        assert (counts["restored"], counts["deleted"]) == (3, 1)
+        assert counts["restored"] == 3
+        assert counts["deleted"] == 1
         expected = {key: content for key, content in BEFORE.items() if key != "dog"}
         assert [contents(s3) == expected for s3 in (first, second, third)] == [True] * 3
 
@@ -98,7 +99,8 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
                 return db.execute("SELECT key FROM write_times").fetchall()
 
         import_empty_file("mixed")
-        assert (contents(s3), recorded(new)) == ({"mixed": b""}, [])
+        assert contents(s3) == {"mixed": b""}
+        assert recorded(new) == []
         old.stop()
         old.code = {}
         old.start()

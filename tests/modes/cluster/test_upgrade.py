@@ -265,7 +265,8 @@ def test_nodes_with_and_without_seals_copy_from_each_other(tmp_path: Path) -> No
         status, text = cluster(new, "export", str(tmp_path / "single"))
         assert status == 0, text
         with closing(connect(tmp_path / "single" / "metadata.db", read_only=True)) as db:
-            assert (find_damage(db), checksummed_tables(db)) == ([], [*CHECKSUMMED])
+            assert find_damage(db) == []
+            assert checksummed_tables(db) == [*CHECKSUMMED]
 
 
 @pytest.mark.full

@@ -51,7 +51,8 @@ def test_nodes_that_start_at_once_create_a_user_once_and_each_adds_its_own(tmp_p
         wait_for(lambda: is_ready(last), "readiness")
         assert signs(last, "web")
         wait_for(lambda: len(problems(first, "user-not-configured")) == 2, "a problem of the other nodes")
-        assert (signs(first, "web"), is_ready(first)) == (False, True)
+        assert signs(first, "web") is False
+        assert is_ready(first) is True
         assert [node.tracebacks for node in nodes] == [[], [], []]
 
 

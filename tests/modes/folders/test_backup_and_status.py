@@ -45,7 +45,8 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     status = json.loads(run("status", server.data, "--json"))
     assert status["protection"]["backup_elsewhere"]["metadata_only"]
     assert not status["protected"]
-    assert (status["folder"]["path"], status["folder"]["read_only"]) == (str(share), False)
+    assert status["folder"]["path"] == str(share)
+    assert status["folder"]["read_only"] is False
     assert status["folder"]["disk_bytes"] == shutil.disk_usage(share).total
     shown = " ".join(run("status", server.data, environ={"COLUMNS": "300"}).split())
     assert "but the files in its folder must be backed up by another program" in shown

@@ -28,7 +28,8 @@ def test_read_sees_new_changed_and_removed_file(server, folder, method):
     for content in (b"new", b"changed"):
         write(folder / "a/b.txt", content)
         reply = wire.ask(method, target)
-        assert (reply.status, reply.headers["etag"]) == (200, etag(content))
+        assert reply.status == 200
+        assert reply.headers["etag"] == etag(content)
         assert reply.body == (content if method == "GET" else b"")
     write(folder / "a/b.txt", b"changed again")
     assert wire.ask(method, target, If_None_Match=etag(b"changed")).status == 200
@@ -56,7 +57,8 @@ def test_copy_sees_new_changed_and_removed_source(server, folder):
 
     for content in (b"new", b"changed"):
         write(source / "a+b", content)
-        assert (copy(), (folder / "copy").read_bytes()) == (200, content)
+        assert copy() == 200
+        assert (folder / "copy").read_bytes() == content
     (source / "a+b").unlink()
     assert copy() == 404
 
@@ -103,9 +105,11 @@ def test_if_none_match_is_decided_by_file(server, folder):
         return Wire(server).ask("PUT", f"/{folder.name}/a", b"ours", If_None_Match="*").status
 
     write(folder / "a", b"theirs")
-    assert (status(), (folder / "a").read_bytes()) == (412, b"theirs")
+    assert status() == 412
+    assert (folder / "a").read_bytes() == b"theirs"
     (folder / "a").unlink()
-    assert (status(), (folder / "a").read_bytes()) == (200, b"ours")
+    assert status() == 200
+    assert (folder / "a").read_bytes() == b"ours"
 
 
 def test_caller_without_rights_learns_nothing_and_creates_no_row(server, folder):

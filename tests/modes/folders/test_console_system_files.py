@@ -29,10 +29,12 @@ def test_folder_hides_and_counts_system_files_until_asked(console, folder):
     path = f"/buckets/{folder.name}"
     for view in ("list", "grid"):
         page = console.get(path, prefix="a/", view=view)
-        assert (rows(page), "4 system files are hidden" in page) == (["a/.profile", "a/cat.jpg"], True)
+        assert rows(page) == ["a/.profile", "a/cat.jpg"]
+        assert "4 system files are hidden" in page
     assert console.client.get(f"{path}/entries?prefix=a/").json() == {"folder": [], "key": rows(page)}
     page = console.get(path, prefix="only/")
-    assert ("1 system file is hidden" in page, "is empty" in page) == (True, False)
+    assert "1 system file is hidden" in page
+    assert "is empty" not in page
     assert rows(console.get(path, prefix="a/@eaDir/")) == ["a/@eaDir/cat.jpg/"]
     assert len(rows(console.get(path, prefix="a/", system="show"))) == 6
     assert rows(console.get(path, prefix="only/")) == ["only/.DS_Store"]
@@ -42,9 +44,11 @@ def test_folder_hides_and_counts_system_files_until_asked(console, folder):
 def test_search_hides_and_counts_system_files(console, folder):
     path = f"/buckets/{folder.name}/search"
     page = console.get(path, text="cat")
-    assert (rows(page), "2 system files are" in page) == (["a/cat.jpg"], True)
+    assert rows(page) == ["a/cat.jpg"]
+    assert "2 system files are" in page
     part = console.client.get(f"{path}?text=cat", headers={"accept": "application/json"}).json()
-    assert (rows(part["rows"]), part["hidden"]) == (["a/cat.jpg"], 2)
+    assert rows(part["rows"]) == ["a/cat.jpg"]
+    assert part["hidden"] == 2
     assert "No name matches" not in console.get(path, text="DS_Store")
     assert len(rows(console.get(path, text="cat", system="show"))) == 3
 
@@ -64,4 +68,6 @@ async def test_unsorted_folder_skips_pages_with_only_system_files():
 
     visitor = SimpleNamespace(client=SimpleNamespace(list_objects=list_objects))
     page = await _unsorted_page(visitor, "photos", "", "", "", hides=True)
-    assert ([each.key for each in page.objects], page.system_files, page.following) == (["a"], 3, "a")
+    assert [each.key for each in page.objects] == ["a"]
+    assert page.system_files == 3
+    assert page.following == "a"

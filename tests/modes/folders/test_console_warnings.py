@@ -14,7 +14,8 @@ def test_folder_that_is_one_bucket_is_neither_emptied_nor_offered_for_deletion(o
     assert server.keys("pics") == ["Holiday/a.jpg"]
     with signed_in(server) as console:
         page = console.post("/buckets/pics/settings/delete", name="pics", content="on")
-        assert ("cannot be deleted" in page, photo.exists()) == (True, True)
+        assert "cannot be deleted" in page
+        assert photo.exists()
         assert "Delete bucket" not in console.get("/buckets/pics/settings")
         assert "New bucket" not in console.get("/") + console.get("/overview")
 
@@ -67,4 +68,5 @@ def test_keep_both_moves_no_file_to_a_name_that_expires(server, folder, prefix, 
             f"/buckets/{folder.name}/moves", action="move", key="c.jpg", to=f"{folder.name}/tmp/"
         )
         page = console.press(page, "run", existing="keep")
-    assert ('rule "old"' in page, (folder / "c.jpg").exists()) == (stays, stays)
+    assert ('rule "old"' in page) == stays
+    assert (folder / "c.jpg").exists() == stays

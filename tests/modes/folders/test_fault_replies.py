@@ -66,7 +66,8 @@ def test_folder_that_is_not_mounted_gets_503_and_one_log_line(server, folder):
             assert Wire(server).ask("HEAD", f"/{bucket}/{key}").status == 503
             for method, body in (("GET", None), ("PUT", b"new"), ("DELETE", None)):
                 status, _, text = refusal(server, method, f"/{bucket}/{key}", body)
-                assert (status, "not appear to be mounted" in text) == (503, True)
+                assert status == 503
+                assert "not appear to be mounted" in text
         assert Wire(server).ask("HEAD", f"/{bucket}").status == 503
         for method, name in (("DELETE", bucket), ("PUT", "new-bucket")):
             assert refusal(server, method, f"/{name}")[0] == 503
@@ -96,7 +97,8 @@ def test_key_that_cannot_be_file_gets_400_with_cause(server, folder):
             refusal(server, "POST", f"/{bucket}/{key}?uploads"),
             refusal(server, "PUT", f"/{bucket}/{key}", x_amz_copy_source=f"{bucket}/file"),
         ):
-            assert (status, cause in text) == (400, True), text
+            assert status == 400, text
+            assert cause in text, text
     with pytest.raises(ClientError, match=f"InvalidRequest.*{bucket}/file is a file"):
         server.s3.complete_multipart_upload(**place, MultipartUpload={"Parts": parts})
     (folder / "file").unlink()
@@ -114,7 +116,8 @@ def test_file_without_rights_gets_403_about_file_system(server, folder):
         ("DELETE", "fixed/a", None),
     ):
         status, _, text = refusal(server, method, f"/{bucket}/{key}", body)
-        assert (status, f"denies the server access to {bucket}/{key}" in text) == (403, True), text
+        assert status == 403, text
+        assert f"denies the server access to {bucket}/{key}" in text, text
     reply = server.s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "fixed/a"}, {"Key": "free"}]})
     assert [[one["Key"] for one in reply[name]] for name in ("Errors", "Deleted")] == [["fixed/a"], ["free"]]
     (folder / "fixed").chmod(0o755)
@@ -125,18 +128,24 @@ def test_failed_write_leaves_old_file(server, folder, fail, error, status, text)
     write(folder / "a", b"old")
     fail("write_all", error)
     reply = refusal(server, "PUT", f"/{folder.name}/a", b"new")
-    assert (reply[0], text in reply[2], (folder / "a").read_bytes()) == (status, True, b"old")
+    assert reply[0] == status
+    assert text in reply[2]
+    assert (folder / "a").read_bytes() == b"old"
 
 
 def test_failed_sync_after_change_is_recorded_and_gets_500(server, folder, fail):
     fail("sync_open_folder", "EIO")
     assert refusal(server, "PUT", f"/{folder.name}/a", b"new")[0] == 500
-    assert (row_keys(server, folder), (folder / "a").read_bytes()) == (["a"], b"new")
+    assert row_keys(server, folder) == ["a"]
+    assert (folder / "a").read_bytes() == b"new"
     assert refusal(server, "DELETE", f"/{folder.name}/a")[0] == 500
-    assert (row_keys(server, folder), server.rows("SELECT * FROM intents")) == ([], [])
+    assert row_keys(server, folder) == []
+    assert server.rows("SELECT * FROM intents") == []
 
 
 @pytest.mark.parametrize("algorithm", ["AES256", "aws:kms"])
 def test_encryption_is_refused(server, folder, algorithm):
     status, _, text = refusal(server, "PUT", f"/{folder.name}/a", b"", x_amz_server_side_encryption=algorithm)
-    assert (status, "ordinary files" in text, (folder / "a").exists()) == (501, True, False)
+    assert status == 501
+    assert "ordinary files" in text
+    assert not (folder / "a").exists()

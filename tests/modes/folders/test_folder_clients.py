@@ -49,7 +49,9 @@ def wait_for_keys(server: ServerProcess, bucket: str, keys: list[str]) -> None:
 
 def assert_no_difference(first: Path, second: Path) -> None:
     done = subprocess.run(["diff", "-r", "-x", ".bleepstore*", first, second], capture_output=True, text=True)
-    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+    assert done.returncode == 0
+    assert done.stdout == ""
+    assert done.stderr == ""
 
 
 @pytest.fixture

@@ -25,7 +25,9 @@ def test_empty_keys_cannot_create_more_folders_than_the_quota_allows(own_server,
                 raise
             return False
 
-    assert (put(1), put(2), put(1, "other")) == (True, False, True)
+    assert put(1) is True
+    assert put(2) is False
+    assert put(1, "other") is True
     assert not (share_of(server) / "small/2").exists()
     shutil.rmtree(share_of(server) / "small/1")
     wait_for(lambda: put(2))

@@ -96,7 +96,8 @@ def test_lifecycle_skips_hidden_rows_and_delete_bucket_waits_for_their_files(ser
 @pytest.mark.full
 def test_excluded_bucket_is_hidden_and_kept(server):
     s3 = exclude(server, "docs").s3
-    assert (s3.list_buckets()["Buckets"], server.keys("docs")) == ([], [])
+    assert s3.list_buckets()["Buckets"] == []
+    assert server.keys("docs") == []
     for request, error in ((s3.head_bucket, "404"), (s3.delete_bucket, r"storage\.files\.exclude")):
         with pytest.raises(ClientError, match=error):
             request(Bucket="docs")

@@ -85,7 +85,8 @@ def test_store_with_buckets_gets_a_command_for_a_new_store(serve: Serve, picture
     shown = run("status", pictures / ".state", "--config", server.configure())
     assert command in shown
     assert "no users" in shown
-    assert ("rm " in command, "--read-only" in command) == (not mode, bool(mode))
+    assert ("rm " in command) == (not mode)
+    assert ("--read-only" in command) == bool(mode)
     assert serve(command=command).keys("zoe-s-pictures") == [*PHOTOS, "scans/c.pdf"]
 
 

@@ -13,6 +13,8 @@ def test_move_to_another_bucket_waits_for_a_confirmation(server, folder):
         page = console.post(f"/buckets/{folder.name}/moves", action="move", key="pay.txt", to=other.name)
         assert "a private file can become readable" in page
         assert 'rule "week" would delete pay.txt at 20' in page
-        assert ((folder / "pay.txt").exists(), (other / "pay.txt").exists()) == (True, False)
+        assert (folder / "pay.txt").exists()
+        assert not (other / "pay.txt").exists()
         console.press(page, "run", existing="continue")
-    assert ((folder / "pay.txt").exists(), (other / "pay.txt").exists()) == (False, True)
+    assert not (folder / "pay.txt").exists()
+    assert (other / "pay.txt").exists()

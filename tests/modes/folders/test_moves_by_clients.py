@@ -80,18 +80,22 @@ def test_console_makes_no_copy_if_the_rename_is_refused(server, folder, private)
     server.s3.put_object_tagging(Bucket=folder.name, Key="a/pay.txt", Tagging=tags)
     with signed_in(server, user_without(server, folder, "s3:PutObjectTagging")) as console:
         page = console.post(f"/buckets/{folder.name}/moves", action="rename", key="a/pay.txt", name="new")
-    assert ("Nothing was renamed" in page, facts(folder / "a/pay.txt")) == (True, private)
+    assert "Nothing was renamed" in page
+    assert facts(folder / "a/pay.txt") == private
 
 
 def test_console_moves_empty_folders_and_reports_links(console, folder, private):
     (folder / "a/empty").mkdir()
     page = console.post(f"/buckets/{folder.name}/moves", action="rename", folder="a/", name="b")
-    assert ((folder / "a").exists(), (folder / "b/empty").is_dir()) == (False, True)
+    assert not (folder / "a").exists()
+    assert (folder / "b/empty").is_dir()
     console.press(page, "undo")
-    assert ((folder / "b").exists(), (folder / "a/empty").is_dir()) == (False, True)
+    assert not (folder / "b").exists()
+    assert (folder / "a/empty").is_dir()
     (folder / "a/link").symlink_to("pay.txt")
     page = console.post(f"/buckets/{folder.name}/moves", action="rename", folder="a/", name="b")
-    assert ("still in the served folder: a/link" in page, "Renamed a/ to" in page) == (True, False)
+    assert "still in the served folder: a/link" in page
+    assert "Renamed a/ to" not in page
 
 
 def test_console_warns_a_user_who_may_not_read_the_rules(server, folder, private):
@@ -111,7 +115,8 @@ def test_undo_warns_of_a_rule_at_the_old_place(server, console, folder, private)
     page = console.post(f"/buckets/{folder.name}/moves", action="rename", folder="a/", name="b")
     expire(server, folder, Filter={"Prefix": "a/"})
     page = console.press(page, "undo")
-    assert ("b/pay.txt immediately" in page, (folder / "b/pay.txt").exists()) == (True, True)
+    assert "b/pay.txt immediately" in page
+    assert (folder / "b/pay.txt").exists()
     assert "Undid the rename" in console.press(page, "run", existing="continue")
 
 
@@ -119,7 +124,9 @@ def test_mv_renames_nothing_that_would_expire_without_a_confirmation(server, mv,
     expire(server, folder)
     for options, expected in (((), 2), (("--dry-run",), 0)):
         code, output = mv("a/", "trash/", *options)
-        assert (code, AT_ONCE in output, facts(folder / "a/pay.txt")) == (expected, True, private)
+        assert code == expected
+        assert AT_ONCE in output
+        assert facts(folder / "a/pay.txt") == private
     assert mv("a/", "trash/", "--yes")[0] == 0
     assert not (folder / "a").exists()
 
@@ -139,7 +146,8 @@ def test_mv_renames_nothing_that_would_expire_without_a_confirmation(server, mv,
 def test_mv_warns_only_of_rules_that_apply(server, mv, folder, private, changes, warning):
     expire(server, folder, **changes)
     output = mv("a/pay.txt", "trash/", "--dry-run")[1]
-    assert ("warning" in output, warning in output) == (bool(warning), True)
+    assert ("warning" in output) == bool(warning)
+    assert warning in output
 
 
 @pytest.mark.parametrize(("old", "new"), [("a/", "b/"), ("", "b/"), ("a/", "a/b/")])
@@ -147,7 +155,8 @@ def test_mv_keeps_the_file_and_moves_empty_folders(mv, folder, private, old, new
     (folder / "a/empty").mkdir()
     assert mv(old, new)[0] == 0
     moved = folder / new / "a/".removeprefix(old)
-    assert (facts(moved / "pay.txt"), (moved / "empty").is_dir()) == (private, True)
+    assert facts(moved / "pay.txt") == private
+    assert (moved / "empty").is_dir()
     assert not (folder / "a/empty").exists()
 
 
@@ -170,15 +179,18 @@ def test_mv_into_a_more_open_folder_says_so_and_keeps_the_private_one(mv, folder
     (folder / "b").mkdir()
     (folder / "b").chmod(0o755)
     code, output = mv("a/", "b/")
-    assert (code, "a/ (the new folder is accessible to more local users)" in output) == (1, True)
+    assert code == 1
+    assert "a/ (the new folder is accessible to more local users)" in output
     assert mv("b/", "a/")[0] == 0
-    assert ((folder / "a").stat().st_mode & 0o777, facts(folder / "a/pay.txt")) == (0o700, private)
+    assert (folder / "a").stat().st_mode & 0o777 == 0o700
+    assert facts(folder / "a/pay.txt") == private
 
 
 def test_mv_reports_a_link_that_stays(mv, folder, private):
     (folder / "a/link").symlink_to("pay.txt")
     code, output = mv("a/", "b/")
-    assert (code, "still in the served folder: a/link" in output) == (1, True)
+    assert code == 1
+    assert "still in the served folder: a/link" in output
 
 
 def test_mv_and_console_count_excluded_names_and_show_none(mv, console, folder, private):

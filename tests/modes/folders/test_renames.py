@@ -49,7 +49,8 @@ def test_rename_keeps_the_file_and_its_row(server, folder):
     assert rename(s3, folder, "a/old", "b/new") == 200
     acl = s3.get_object_acl(Bucket=bucket, Key="b/new")["Grants"]
     assert (facts(folder / "b/new"), properties(s3, bucket, "b/new"), acl) == before
-    assert (row_keys(server, folder), (folder / "a").exists()) == (["b/new"], False)
+    assert row_keys(server, folder) == ["b/new"]
+    assert not (folder / "a").exists()
     assert not server.rows("SELECT * FROM intents")
 
 
@@ -82,9 +83,11 @@ def test_conditions_see_the_files_of_other_programs(server, folder):
     assert rename(s3, folder, "old", "new", DestinationIfMatch="*") == 412
     assert rename(s3, folder, "old", "new", DestinationIfNoneMatch="*") == 200
     write(folder / "unseen", b"third")
-    assert (rename(s3, folder, "unseen", "new"), (folder / "new").read_bytes()) == (200, b"third")
+    assert rename(s3, folder, "unseen", "new") == 200
+    assert (folder / "new").read_bytes() == b"third"
     (folder / "new").unlink()
-    assert (rename(s3, folder, "new", "old"), row_keys(server, folder)) == (404, [])
+    assert rename(s3, folder, "new", "old") == 404
+    assert row_keys(server, folder) == []
 
 
 def test_retry_with_the_token_changes_nothing(server, folder):
@@ -116,7 +119,8 @@ def test_links_and_excluded_names_are_neither_source_nor_destination(server, fol
     (folder / "here").symlink_to(".")
     assert [rename(server.s3, folder, key, "new") for key in ("link", "here/file", ".zfs/file")] == [404] * 3
     assert [rename(server.s3, folder, "file", key) for key in ("link", "here/new", ".zfs/new")] == [400] * 3
-    assert ((folder / "link").is_symlink(), row_keys(server, folder)) == (True, ["file"])
+    assert (folder / "link").is_symlink()
+    assert row_keys(server, folder) == ["file"]
 
 
 @pytest.mark.full
@@ -131,7 +135,9 @@ def test_parts_and_annotations_stay(server, folder):
     assert rename(s3, folder, "old", "new") == 200
     place["Key"] = "new"
     part = s3.get_object(**place, PartNumber=1)
-    assert (part["ETag"], part["PartsCount"], part["Body"].read()) == (etag, 1, b"part")
+    assert part["ETag"] == etag
+    assert part["PartsCount"] == 1
+    assert part["Body"].read() == b"part"
     assert s3.get_object_annotation(**place, AnnotationName="note")["AnnotationPayload"].read() == b"text"
 
 
@@ -159,4 +165,5 @@ def test_opposite_renames_in_two_workers_keep_the_file_with_its_tags(own_server)
         statuses = set().union(*pool.map(rename_often, ["ab", "ba", "ab", "ba"]))
     assert {200} <= statuses <= {200, 404, 409}
     (key,) = row_keys(running, folder)
-    assert ((folder / key).read_bytes(), properties(running.s3, folder.name, key)[1]) == (b"pay", TAGS)
+    assert (folder / key).read_bytes() == b"pay"
+    assert properties(running.s3, folder.name, key)[1] == TAGS

@@ -97,7 +97,8 @@ def test_large_file_has_multipart_etag_and_can_be_read_and_copied(server, folder
     assert etags["large"].endswith("-1")
     assert s3.get_object(**place, PartNumber=1, IfMatch=etags["large"])["Body"].read() == content
     attributes = s3.get_object_attributes(**place, ObjectAttributes=["ETag", "ObjectParts", "ObjectSize"])
-    assert (attributes["ETag"], attributes["ObjectSize"]) == (etags["large"], len(content))
+    assert attributes["ETag"] == etags["large"]
+    assert attributes["ObjectSize"] == len(content)
     s3.copy_object(Bucket=folder.name, Key="copy", CopySource=place)
     assert server.read(folder.name, "copy") == content
 
@@ -108,7 +109,8 @@ def test_types_are_guessed_and_dates_are_limited(server, folder):
     for name in ("old.html", "late"):
         wait_for_row(server, folder / name)
     late, old = server.s3.list_objects_v2(Bucket=folder.name)["Contents"]
-    assert (old["LastModified"].timestamp(), late["LastModified"].year > 2037) == (0, True)
+    assert old["LastModified"].timestamp() == 0
+    assert late["LastModified"].year > 2037
     types = [
         server.s3.head_object(Bucket=folder.name, Key=key)["ContentType"] for key in ("old.html", "late")
     ]
@@ -127,7 +129,8 @@ def test_chmod_keeps_etag_and_checksum_but_other_bytes_with_the_same_mtime_do_no
     change_mode(path, 0o640)
     wait_for_row(server, path)
     head = s3.head_object(**place, ChecksumMode="ENABLED")
-    assert (head["ETag"], head["ChecksumCRC32"]) == (etag, checksum)
+    assert head["ETag"] == etag
+    assert head["ChecksumCRC32"] == checksum
     before = path.stat()
     write(path, b"other")
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -190,7 +193,8 @@ def test_lost_bucket_keeps_its_rows_until_rescan_accepts_that(own_server):
     wait_for(lambda: len(problems(server, "folder-not-mounted")) == 2)
     assert "rescan --fix --bucket first" in str(wait_for_problem(server, "folder-not-mounted"))
     assert "unmounted first" in server.run("rescan", status=1)
-    assert (listed(server, "first"), server.rows("SELECT count(*) FROM current")) == (None, [(2,)])
+    assert listed(server, "first") is None
+    assert server.rows("SELECT count(*) FROM current") == [(2,)]
     assert "1 object will be removed" in server.run("rescan", then=("--fix", "--bucket", "first"), status=1)
     wait_for(lambda: listed(server, "first") == {})
     assert listed(server, "second") is None

@@ -76,7 +76,8 @@ def test_commands_report_an_unreadable_folder_with_the_advice(own_server, tmp_pa
     server.start().stop()
     for words in (["rescan"], ["import"], ["export", tmp_path / "copy"]):
         result = run_command(words[0], server.data, *words[1:], prelude=privacy)
-        assert (result.returncode, advised_patterns(result.stdout)) == (1, PROTECTED[:1])
+        assert result.returncode == 1
+        assert advised_patterns(result.stdout) == PROTECTED[:1]
 
 
 @pytest.mark.parametrize("path", ["", "pictures/", "pictures/.bleepstore-escaped/", "pictures/a//b"])

@@ -50,7 +50,8 @@ def test_workers_agree_about_changing_files(server, folder):
             assert wire.ask("PUT", target, b"ours", If_None_Match="*").status == 412
             write(path, b"y" * (size + 10))
             assert wire.read(target) == b"y" * (size + 10)
-            assert (wire.ask("DELETE", target).status, path.exists()) == (204, False)
+            assert wire.ask("DELETE", target).status == 204
+            assert not path.exists()
 
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(change, range(6)))
@@ -97,7 +98,8 @@ def test_website_serves_new_file_with_guessed_type(server, folder, http):
     host = {"host": f"{folder.name}.s3-website.localhost"}
     assert http.get(f"{server.url}/docs", headers=host).status_code == 302
     page = http.get(f"{server.url}/docs/", headers=host)
-    assert (page.content, page.headers["content-type"].partition(";")[0]) == (b"<p>", "text/html")
+    assert page.content == b"<p>"
+    assert page.headers["content-type"].partition(";")[0] == "text/html"
 
 
 def test_files_count_for_quota_and_are_never_refused(server, folder):
@@ -126,7 +128,8 @@ def test_job_deletes_files(server, folder):
     outcomes = server.jobs.outcomes(
         {"S3DeleteObjectTagging": {}}, server.jobs.manifest(rows), control=deleting(control)
     )
-    assert (outcomes, list(folder.glob("[!.]*"))) == ({"a": "", "b": ""}, [])
+    assert list(folder.glob("[!.]*")) == []
+    assert outcomes == {"a": "", "b": ""}
 
 
 def test_access_log_that_cannot_be_file_waits_and_stops_no_other_log(server, folder):

@@ -104,12 +104,14 @@ class Moving:
         for name, held in KEPT.items():
             self._put(name, held)
         code, lines = self._run("import", "--verify")
-        assert (code, lines[-1].endswith(f"{len(KEPT)} imported: clean")) == (0, True), lines
+        assert code == 0, lines
+        assert lines[-1].endswith(f"{len(KEPT)} imported: clean"), lines
 
     def imported_again(self) -> None:
         code, lines = self._run("import")
         count = len(self._expected)
-        assert (code, lines) == (0, [f"{count} objects, {count} here already: clean"]), lines
+        assert code == 0, lines
+        assert lines == [f"{count} objects, {count} here already: clean"], lines
 
     def read(self) -> None:
         with self._serving() as s3:
@@ -133,7 +135,8 @@ class Moving:
 
     def unchanged(self) -> None:
         code, lines = self._run("rescan", "--verify")
-        assert (code, lines[-1].endswith(" read: clean")) == (0, True), lines
+        assert code == 0, lines
+        assert lines[-1].endswith(" read: clean"), lines
 
     def found(self) -> None:
         changed = Held(b"changed behind our back", "text/x-other", None, {"who": "others"})
@@ -155,12 +158,14 @@ class Moving:
         found: dict[str, set[str]] = {}
         for finding in findings:
             found.setdefault(finding["kind"], set()).add(f"{finding['bucket']}/{finding['key']}")
-        assert (code, found) == (1, expected), findings
+        assert code == 1, findings
+        assert found == expected, findings
 
     def fixed(self) -> None:
         code, lines = self._run("rescan", "--fix")
         told = sorted(lines[-1].partition(": ")[2].split(", "))
-        assert (code, told) == (1, ["1 removed", "2 changed", "2 unknown"]), lines
+        assert code == 1, lines
+        assert told == ["1 removed", "2 changed", "2 unknown"], lines
         code, lines = self._run("rescan", "--verify")
         assert code == 0, lines
 
@@ -181,7 +186,8 @@ class Moving:
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             (tree / name).write_bytes(body)
         code, lines = self._run("import", str(tree), "--verify")
-        assert (code, lines[-1].endswith(f"{len(TREE)} imported: clean")) == (0, True), lines
+        assert code == 0, lines
+        assert lines[-1].endswith(f"{len(TREE)} imported: clean"), lines
         for name, body in TREE.items():
             guess = {".txt": "text/plain", ".json": "application/json"}.get(
                 Path(name).suffix, "binary/octet-stream"
@@ -194,7 +200,8 @@ class Moving:
         shutil.rmtree(self._directory / "gateway/data")
         code, lines = self._run("import", "--claim")
         count = len(self._expected)
-        assert (code, lines) == (0, [f"{count} objects, {count} imported: clean"]), lines
+        assert code == 0, lines
+        assert lines == [f"{count} objects, {count} imported: clean"], lines
 
 
 def _short(held: Held) -> str:

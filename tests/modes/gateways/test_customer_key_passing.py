@@ -94,7 +94,8 @@ def check_writes(gateway: Gateway) -> None:
         assert hashlib.md5(body).hexdigest() not in answer["ETag"]
         assert gateway.read(key, **KEY) == body
         assert gateway.cloud.get_object(**in_cloud(key), **KEY)["Body"].read() == body
-        assert (gateway.error_of_read(key), gateway.error_of_read(key, **OTHER_KEY)) == (400, 403)
+        assert gateway.error_of_read(key) == 400
+        assert gateway.error_of_read(key, **OTHER_KEY) == 403
         assert gateway.error_of_read(key, IfNoneMatch=answer["ETag"], **KEY) == 304  # asks the cloud
     assert gateway.read("large", Range="bytes=70000-70009", **KEY) == LARGE[70000:70010]
     for arguments in (KEY, {}, OTHER_KEY, KEY):

@@ -32,5 +32,6 @@ def test_gateway_applies_the_limits_of_keys_and_sessions(tmp_path: Path) -> None
         assert outcome(s3.delete_object, Bucket=BUCKET, Key="closed") == "403 AccessDenied"
         rights = Wire(server, FIRST).ask("GET", f"/_bleepstore/v1/buckets/{BUCKET}/rights", b"").body
         allowed = json.loads(rights)["actions"]
-        assert ("s3:PutObject" in allowed, "s3:PutBucketVersioning" in allowed) == (True, False)
+        assert "s3:PutObject" in allowed
+        assert "s3:PutBucketVersioning" not in allowed
     assert "Traceback" not in server.log.read_text()

@@ -158,7 +158,8 @@ def test_read_completes_the_write_of_a_worker_that_waits_for_the_cloud(
                 write = threads.submit(s3.put_object, Bucket="bucket", Key="key", Body=b"new", Tagging="a=b")
                 assert arrived.wait(PATIENCE)
                 response = s3.get_object(Bucket="bucket", Key="key")
-                assert (response["Body"].read(), response["TagCount"]) == (b"new", 1)
+                assert response["Body"].read() == b"new"
+                assert response["TagCount"] == 1
                 released.set()
                 assert write.result()["ETag"] == response["ETag"]
             finally:

@@ -84,7 +84,8 @@ def check(client: Any, *, words: str | None = None, big: str | None = None) -> N
             expected["where"] = words
         assert got["Metadata"] == expected
     got = client.get_object(Bucket="photos", Key="big")
-    assert (got["Body"].read() == BIG, got["ContentType"]) == (True, "video/mp4")
+    assert got["Body"].read() == BIG
+    assert got["ContentType"] == "video/mp4"
     if big is not None:
         assert got["ETag"] == big
 
@@ -115,12 +116,14 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
         code, lines, said_wrong = run(
             tmp_path / "server", "import", "s3://", "--bucket", "photos", "--verify", *where, source.url
         )
-        assert (code, said_wrong) == (0, ""), lines
+        assert code == 0, lines
+        assert said_wrong == "", lines
         # SeaweedFS disables ACLs in new buckets, as AWS does.
         assert lines[-1].endswith(f"5 imported: {'1 not copied' if name == 'seaweedfs' else 'clean'}")
         run(tmp_path / "server", "import", "s3://photos", "--settings", *where, source.url)
         code, lines, _ = run(tmp_path / "server", "import", "s3://photos", *where, source.url)
-        assert (code, lines) == (0, ["5 objects, 5 here already: clean"])
+        assert code == 0
+        assert lines == ["5 objects, 5 here already: clean"]
         there.close()
     server.start()
     try:
@@ -133,10 +136,12 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
     with start(tmp_path / "to") as target:
         there = target.client()
         code, lines, said_wrong = run(tmp_path / "server", "export", "s3://", "--verify", *where, target.url)
-        assert (code, said_wrong) == (0, ""), lines
+        assert code == 0, lines
+        assert said_wrong == "", lines
         check(there, words=said)
         code, lines, _ = run(tmp_path / "server", "export", "s3://", *where, target.url)
-        assert (code, lines) == (0, ["5 objects, 5 there already: clean"])
+        assert code == 0
+        assert lines == ["5 objects, 5 there already: clean"]
         there.close()
 
 
@@ -158,7 +163,8 @@ def test_minio_is_imported_with_its_settings_but_its_directory_needs_the_plugin(
         there.create_bucket(**bucket)
         there.put_object(**bucket, Key="cat.jpg", Body=b"cat")
         code, _, error = run(server.directory, "import", str(tmp_path / "minio/data"), *config)
-        assert (code, "start MinIO on it" in error) == (2, True)
+        assert code == 2
+        assert "start MinIO on it" in error
         arguments = ("import", "s3://", *config, "--endpoint", source.url)
         assert run(server.directory, *arguments)[1][-1].endswith("1 imported: clean")
         there.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})

@@ -31,12 +31,14 @@ def test_passing_and_pinned_tests_are_not_red() -> None:
 
 def test_unpinned_failures_and_skips_are_red() -> None:
     verdict = judge("g", [GOOD, BAD, ABSENT], {})
-    assert (verdict.red, verdict.unexpected) == (True, [BAD, ABSENT])
+    assert verdict.red is True
+    assert verdict.unexpected == [BAD, ABSENT]
 
 
 def test_a_pin_is_red_when_its_test_passes() -> None:
     verdict = judge("g", [GOOD], {"ranges::test_good": "it cannot"})
-    assert (verdict.red, verdict.stale) == (True, ["ranges::test_good: ranges::test_good passes"])
+    assert verdict.red is True
+    assert verdict.stale == ["ranges::test_good: ranges::test_good passes"]
 
 
 def test_a_pin_of_no_test_is_red_when_all_were_run() -> None:

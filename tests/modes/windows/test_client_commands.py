@@ -112,7 +112,8 @@ def test_closed_pipe_ends_commands_without_an_error(server):
     ):
         for process in (finding, trace):
             process.stdout.close()
-            assert (process.wait(PATIENCE), process.stderr.read()) == (0, b"")
+            assert process.wait(PATIENCE) == 0
+            assert process.stderr.read() == b""
 
 
 def test_lock_can_end_after_the_year_3000(server, call):

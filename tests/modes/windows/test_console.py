@@ -67,7 +67,8 @@ def test_previews_of_converters_say_that_they_are_left_out(console):
     assert LEFT_OUT in grid
     assert "data-thumbnail" not in grid
     reply = console.get("/buckets/notes/thumbnail", params={"key": "picture.png"})
-    assert (reply.status_code, reply.text) == (501, LEFT_OUT)
+    assert reply.status_code == 501
+    assert reply.text == LEFT_OUT
 
 
 def test_pages_of_the_sidebar_open_with_their_static_files(console):

@@ -39,7 +39,9 @@ def refused(tmp_path, monkeypatch, capsys):
         assert main(command.split()) == 2, command
         output, errors = capsys.readouterr()
         assert f"BleepStore on Windows has no {what}" in errors, command
-        assert (output, errors.count("\n"), contents()) == ("", 1, before), command
+        assert output == "", command
+        assert errors.count("\n") == 1, command
+        assert contents() == before, command
 
     return check
 

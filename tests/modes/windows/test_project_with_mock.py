@@ -58,4 +58,5 @@ def test_aiobotocore_and_s3fs_use_the_mock():
     variables = {"PRODUCTION": "http://127.0.0.1:0", "AWS_EC2_METADATA_DISABLED": "true"}
     command = [sys.executable, "-c", AIOBOTOCORE]
     done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""

@@ -61,8 +61,10 @@ def test_ctrl_c_ends_the_tests_before_their_server(tmp_path):
     with running_tests(tmp_path) as (tests, pid, server):
         press(CTRL_C, server)  # a console sends it to all of its processes
         press(CTRL_C, pid)
-        assert (tests.communicate(timeout=PATIENCE)[1], tests.returncode) == (b"", 0)
-    assert (start_time(server), list(tmp_path.iterdir())) == (-1, [])
+        assert tests.communicate(timeout=PATIENCE)[1] == b""
+        assert tests.returncode == 0
+    assert start_time(server) == -1
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_server_with_windows_paths_keeps_no_folder_from_being_deleted(tmp_path):

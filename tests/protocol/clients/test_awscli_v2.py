@@ -122,11 +122,9 @@ def test_large_objects_are_copied_and_moved(aws: Tool, s3: Any, bucket: str, don
     aws("s3", "cp", f"s3://{bucket}/large", f"s3://{bucket}/copy")
     aws("s3", "mv", f"s3://{bucket}/copy", f"s3://{bucket}/moved")
     found = s3.get_object(Bucket=bucket, Key="moved")
-    assert (found["Body"].read() == LARGE, found["ContentType"], found["Metadata"]) == (
-        True,
-        "text/x",
-        {"one": "1"},
-    )
+    assert found["Body"].read() == LARGE
+    assert found["ContentType"] == "text/x"
+    assert found["Metadata"] == {"one": "1"}
     done(["cp in parts", "mv in parts"])
 
 
@@ -153,14 +151,16 @@ def test_metadata_ranges_and_conditions_work(
     (tmp_path / "up").write_bytes(SMALL)
     aws("s3", "cp", "up", f"s3://{bucket}/key", "--metadata", "one=1,two=a b", "--content-type", "text/x")
     head = json.loads(aws("s3api", "head-object", "--bucket", bucket, "--key", "key"))
-    assert (head["Metadata"], head["ContentType"]) == ({"one": "1", "two": "a b"}, "text/x")
+    assert head["Metadata"] == {"one": "1", "two": "a b"}
+    assert head["ContentType"] == "text/x"
     get = ["s3api", "get-object", "--bucket", bucket, "--key", "key"]
     aws(*get, "--range", "bytes=10-19", "down")
     assert (tmp_path / "down").read_bytes() == SMALL[10:20]
     put = ["s3api", "put-object", "--bucket", bucket, "--body", "up", "--if-none-match", "*"]
     aws(*put, "--key", "once")
     refused = aws.attempt(*put, "--key", "once")
-    assert (refused.returncode, b"PreconditionFailed" in refused.stderr) == (254, True)
+    assert refused.returncode == 254
+    assert b"PreconditionFailed" in refused.stderr
     done(["metadata", "get ranged", "put if absent"])
 
 

@@ -40,7 +40,8 @@ def test_mc(
     (tmp_path / "large").write_bytes(LARGE * 4)
     mc("cp", "--attr", "Cache-Control=max-age=60;colour=red", "large", f"{target}/large")
     head = s3.head_object(Bucket=bucket, Key="large")
-    assert (head["ContentLength"], head["CacheControl"]) == (len(LARGE) * 4, "max-age=60")
+    assert head["ContentLength"] == len(LARGE) * 4
+    assert head["CacheControl"] == "max-age=60"
     assert {name.lower(): value for name, value in head["Metadata"].items()}["colour"] == "red"
     assert "large" in mc("ls", "--json", f"{target}/")
     assert mc.attempt("cat", f"{target}/large").stdout == LARGE * 4

@@ -109,6 +109,7 @@ def test_metadata_is_kept_and_presigned_urls_are_read(
     (tmp_path / "up").write_bytes(SMALL)
     s5cmd("cp", "--metadata", "one=a b", "--content-type", "text/x", "up", f"s3://{bucket}/a+b %41")
     found = s3.head_object(Bucket=bucket, Key="a+b %41")
-    assert (found["Metadata"], found["ContentType"]) == ({"one": "a b"}, "text/x")
+    assert found["Metadata"] == {"one": "a b"}
+    assert found["ContentType"] == "text/x"
     assert fetch(s5cmd("presign", f"s3://{bucket}/a+b %41").strip(), endpoint.ca) == SMALL
     done(["metadata", "presigned GET"])

@@ -69,7 +69,8 @@ def test_the_state_backend(
     # Who finds a lock waits or gives up: it is put by "If-None-Match: *".
     s3.put_object(Bucket=bucket, Key=LOCK, Body=b'{"ID":"1","Who":"somebody else"}')
     refused = tofu.attempt("apply", "-auto-approve", "-var", "text=four")
-    assert (refused.returncode, b"Error acquiring the state lock" in refused.stderr) == (1, True)
+    assert refused.returncode == 1
+    assert b"Error acquiring the state lock" in refused.stderr
     tofu("force-unlock", "-force", "1")
     tofu("destroy", "-auto-approve")
     found = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]]

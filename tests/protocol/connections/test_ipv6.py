@@ -130,7 +130,8 @@ def test_buckets_are_named_by_the_host_too(s3: Any, server: ServerProcess) -> No
     host = f"{BUCKET}.localhost:{server.port}"
     assert url.startswith(f"http://{host}/k?")
     answer = send(url.replace(host, f"[::1]:{server.port}"), "GET", None, {"Host": host})
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
 
 
 def test_a_policy_knows_the_client_s_address(s3: Any, server: ServerProcess) -> None:

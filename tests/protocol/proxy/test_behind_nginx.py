@@ -61,7 +61,8 @@ def test_keys_go_through_as_they_were_signed(s3, bucket, key):
     s3.put_object(Bucket=bucket, Key=key, Body=b"content", Metadata={"a_b.c": "x"})
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == [key]
     reply = s3.get_object(Bucket=bucket, Key=key)
-    assert (reply["Body"].read(), reply["Metadata"]) == (b"content", {"a_b.c": "x"})
+    assert reply["Body"].read() == b"content"
+    assert reply["Metadata"] == {"a_b.c": "x"}
     s3.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": key})
     s3.delete_object(Bucket=bucket, Key=key)
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["copy"]
@@ -90,7 +91,8 @@ def test_presigned_urls_are_of_the_site_and_hold_behind_it(s3, proxy, bucket):
     assert proxy.fetch(put, "PUT", b"content").status == 200
     get = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "a b+ü"})
     answer = proxy.fetch(get, headers={"Range": "bytes=3-"})
-    assert (answer.status, answer.body) == (206, b"tent")
+    assert answer.status == 206
+    assert answer.body == b"tent"
     other = get.replace(f"https://{SITE}/", "https://other.example.com/")
     assert proxy.fetch(other).code == "SignatureDoesNotMatch"
 
@@ -116,7 +118,8 @@ def test_a_form_is_told_where_its_object_is(s3, proxy, bucket):
     body = f'{fields}{lead}"file"; filename="f"\r\n\r\ncontent\r\n--b--\r\n'.encode()
     headers = {"Content-Type": "multipart/form-data; boundary=b"}
     answer = proxy.fetch(form["url"], "POST", body, headers)
-    assert (answer.status, answer.headers["location"]) == (204, f"https://{SITE}/{bucket}/k")
+    assert answer.status == 204
+    assert answer.headers["location"] == f"https://{SITE}/{bucket}/k"
 
 
 # --- bodies ---------------------------------------------------------------------------------------------

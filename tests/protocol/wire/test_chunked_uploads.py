@@ -76,7 +76,8 @@ def test_signed_chunks_are_stored_without_their_frames(wire, bucket, chunked):
 def test_unsigned_chunks_with_a_checksum_behind_them_are_stored(wire, bucket, chunked):
     upload = Upload(wire, bucket, UNSIGNED_TRAILER, trailer="x-amz-checksum-crc32")
     reply = upload.send(unsigned(trailers=trailer()), chunked=chunked)
-    assert (reply.status, reply.headers["x-amz-checksum-crc32"]) == (200, CRC.decode())
+    assert reply.status == 200
+    assert reply.headers["x-amz-checksum-crc32"] == CRC.decode()
     assert upload.stored() == WHOLE
 
 

@@ -167,7 +167,8 @@ def test_string_to_sign_has_no_digest_of_the_cookie(client, signer):
 @pytest.mark.parametrize("authorization", [f"Basic {VALUE}", VALUE])
 def test_password_that_a_browser_adds_is_not_repeated(client, query, authorization):
     reply = client.get(f"/{query}", headers={"authorization": authorization})
-    assert (reply.status_code, has_cookie(reply.text)) == (400, False)
+    assert reply.status_code == 400
+    assert has_cookie(reply.text) is False
 
 
 def test_header_that_is_signed_thousands_of_times_is_refused(wire):

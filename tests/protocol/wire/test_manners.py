@@ -180,7 +180,8 @@ def test_replies_of_all_kinds_follow_one_another_on_a_connection(wire, objects):
         connection.send(sent)
         for method, key, _, status, size in asked:
             reply = connection.reply(head=method == "HEAD")
-            assert (reply.status, len(reply.body)) == (status, size), (method, key)
+            assert reply.status == status, (method, key)
+            assert len(reply.body) == size, (method, key)
 
 
 EARLY = {
@@ -265,7 +266,8 @@ def test_connection_close_is_honoured(wire, objects):
         sent = request_bytes("GET", f"{objects}/inline", {**signed.headers, "Connection": "close"})
         connection.send(sent)
         reply = connection.reply()
-        assert (reply.body, reply.headers["connection"]) == (b"x" * 100, "close")
+        assert reply.body == b"x" * 100
+        assert reply.headers["connection"] == "close"
         assert connection.closed()
 
 

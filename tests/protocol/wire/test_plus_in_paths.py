@@ -84,4 +84,5 @@ def test_unsigned_write_and_delete_mean_the_plus(wire, nobody, bucket):
     assert nobody.ask("DELETE", plus).status == 204
     assert wire.read(space) == b"space"
     assert nobody.ask("PUT", plus, b"plus").status == 200
-    assert (wire.read(space), wire.read(encoded)) == (b"space", b"plus")
+    assert wire.read(space) == b"space"
+    assert wire.read(encoded) == b"plus"

@@ -118,7 +118,8 @@ def test_bucket_is_in_the_region_it_was_made_for(client, name, constraint, locat
     with pytest.raises(urllib.error.HTTPError) as refused:
         urllib.request.urlopen(urllib.request.Request(f"{s3.meta.endpoint_url}/{name}", method="HEAD"))
     with refused.value as reply:
-        assert (reply.code, reply.headers["x-amz-bucket-region"]) == (403, region)
+        assert reply.code == 403
+        assert reply.headers["x-amz-bucket-region"] == region
     (listed,) = s3.list_buckets(Prefix=name, BucketRegion=region)["Buckets"]
     assert listed["BucketRegion"] == region
     assert s3.list_buckets(Prefix=name, BucketRegion="sa-east-1")["Buckets"] == []

@@ -167,7 +167,8 @@ def test_metadata_in_a_presigned_query_is_kept_whatever_its_letters(wire, bucket
     target = wire.signer.presign("PUT", wire.host, f"{bucket}/k?{query}")
     assert send(wire, "PUT", target, {"Host": wire.host, "Content-Length": "1"}, b"x").status == 200
     reply = send(wire, "GET", f"{bucket}/k", {"Host": wire.host})
-    assert (reply.status, reply.body) == (200, b"x")
+    assert reply.status == 200
+    assert reply.body == b"x"
     assert reply.headers["x-amz-meta-a"] == "=?UTF-8?B?4piD?="
     assert reply.headers["x-amz-meta-b"] == "b"
 

@@ -39,13 +39,15 @@ def test_a_raw_body_may_call_itself_chunked(wire, bucket, payload):
     body = b"1\r\nx\r\n0\r\n\r\n"
     assert wire.ask("PUT", f"{bucket}/k", body, payload, Content_Encoding="aws-chunked,gzip").status == 200
     reply = wire.ask("GET", f"{bucket}/k")
-    assert (reply.body, reply.headers["content-encoding"]) == (body, "gzip")
+    assert reply.body == body
+    assert reply.headers["content-encoding"] == "gzip"
 
 
 def test_a_new_bucket_is_told_where_it_is(wire):
     name = f"wire-{uuid.uuid4().hex[:20]}"
     headers = wire.ask("PUT", f"/{name}", b"").headers
-    assert (headers["location"], headers["x-amz-bucket-arn"]) == (f"/{name}", f"arn:aws:s3:::{name}")
+    assert headers["location"] == f"/{name}"
+    assert headers["x-amz-bucket-arn"] == f"arn:aws:s3:::{name}"
 
 
 # --- listings -----------------------------------------------------------------------------------------

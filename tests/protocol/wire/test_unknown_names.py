@@ -42,7 +42,8 @@ def test_unknown_subresource_next_to_a_known_one_keeps_the_upload(wire, bucket, 
         assert wire.ask(method, f"{stored}?uploadId={upload}&{query}", b"").status == 501
     assert wire.ask("GET", f"{stored}?uploadId=missing&future").status == 501
     listed = wire.ask("GET", f"{stored}?uploadId={upload}")
-    assert (listed.status, b"<Part>" in listed.body) == (200, False)
+    assert listed.status == 200
+    assert b"<Part>" not in listed.body
 
 
 def test_rename_without_its_subresource_does_not_empty_the_object(wire, stored):
@@ -91,7 +92,8 @@ def test_name_with_a_value_or_a_known_name_is_ignored(wire, bucket, query):
 def test_unknown_condition_or_protection_is_refused_in_writes(wire, bucket, stored, header):
     for method, target in (("PUT", stored), ("DELETE", stored), ("POST", f"{stored}?uploads")):
         reply = wire.ask(method, target, b"", **{header: "1"})
-        assert (reply.status, f"<Header>{header}<".encode() in reply.body) == (501, True)
+        assert reply.status == 501
+        assert f"<Header>{header}<".encode() in reply.body
     link = presigned(wire, "PUT", f"{stored}?{header}=1")
     assert Unsigned(wire.server).ask("PUT", link, b"").status == 501
     assert wire.ask("GET", stored, payload=UNSIGNED, **{header: "1"}).body == b"x"
@@ -103,4 +105,5 @@ def test_unknown_condition_or_protection_is_refused_in_writes(wire, bucket, stor
     reply = wire.ask(
         "POST", bucket, f"{form}--b--\r\n".encode(), content_type="multipart/form-data; boundary=b"
     )
-    assert (reply.status, f"form field {header} ".encode() in reply.body) == (501, True)
+    assert reply.status == 501
+    assert f"form field {header} ".encode() in reply.body

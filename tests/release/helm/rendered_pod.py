@@ -91,7 +91,8 @@ class Pod:
         if peers := variables.get("BLEEPSTORE_CLUSTER_PEERS"):
             name, port = peers.split(":")
             service = self._objects[f"Service/{name}"]["spec"]
-            assert (service["clusterIP"], service["publishNotReadyAddresses"]) == ("None", True)
+            assert service["clusterIP"] == "None"
+            assert service["publishNotReadyAddresses"] is True
             assert self.is_selected(service["selector"])
             variables["BLEEPSTORE_CLUSTER_PEERS"] = ",".join(f"{address}:{port}" for address in addresses)
         inherited = {name: value for name, value in environment().items() if not name.startswith("MINIO_")}

@@ -127,7 +127,8 @@ def test_changed_configuration_replaces_the_pods_and_other_service_name_does_not
 def test_cluster_starts_together_on_different_machines_and_loses_one_node_at_a_time(full):
     spec = full[f"StatefulSet/{NAME}"]["spec"]
     pod = pod_template(full)
-    assert (spec["podManagementPolicy"], spec["updateStrategy"]) == ("Parallel", {"type": "RollingUpdate"})
+    assert spec["podManagementPolicy"] == "Parallel"
+    assert spec["updateStrategy"] == {"type": "RollingUpdate"}
     (term,) = pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
     assert term["topologyKey"] == "kubernetes.io/hostname"
     budget = full[f"PodDisruptionBudget/{NAME}"]["spec"]

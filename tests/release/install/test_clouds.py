@@ -75,7 +75,8 @@ def test_bleepstore_and_one_clouds_plugin_serve_in_front_of_it(cloud: str, tmp_p
         assert upstream.cloud is not None
         with upstream.cloud() as others:
             held = others.get(f"{PREFIX}bucket/a key")
-            assert (held.body, dict(held.metadata)) == (body, {"who": "we"})
+            assert held.body == body
+            assert dict(held.metadata) == {"who": "we"}
         with serving(programs, work, environ=upstream.environ) as endpoint:
             s3 = client_of(endpoint)
             assert s3.get_object(Bucket="bucket", Key="parts")["Body"].read() == bytes(PART) + rest

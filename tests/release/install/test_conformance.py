@@ -70,7 +70,8 @@ def test_conformance_command_passes_and_leaves_no_bucket(server: ServerProcess, 
         *("--access-key", SECOND.access_key, "--secret-key", SECOND.secret_key),
         *("--alt-access-key", THIRD.access_key, "--alt-secret-key", THIRD.secret_key),
     )
-    assert (done.returncode, done.stderr) == (0, ""), done.stdout
+    assert done.returncode == 0, done.stdout
+    assert done.stderr == "", done.stdout
     report = json.loads((installed / "report.json").read_text())
     assert report["areas"]["ranges"]["passed"] >= 15
     assert report["areas"]["acls"]["passed"] >= 10

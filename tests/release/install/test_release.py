@@ -65,8 +65,10 @@ def test_indexes_accept_the_metadata(distributions):
 def test_metadata_has_license_readme_and_requirements(name, our_wheels):
     metadata = metadata_of(our_wheels[name])
     folder = FOLDERS[name]
-    assert (metadata["Name"], metadata["Version"]) == (name, __version__)
-    assert (metadata["License-Expression"], metadata["License-File"]) == ("Apache-2.0", "LICENSE")
+    assert metadata["Name"] == name
+    assert metadata["Version"] == __version__
+    assert metadata["License-Expression"] == "Apache-2.0"
+    assert metadata["License-File"] == "LICENSE"
     with zipfile.ZipFile(our_wheels[name]) as file:
         license_file = file.read(f"{name.replace('-', '_')}-{__version__}.dist-info/licenses/LICENSE")
     assert license_file == (ROOT / "LICENSE").read_bytes()

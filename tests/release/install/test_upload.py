@@ -70,7 +70,8 @@ def small_release(tmp_path: Path) -> Path:
 def test_first_upload_takes_four_days_and_is_safe_after_each_file(linked_distributions, index):
     for project_count in (4, 8, 12):
         stopped = upload(linked_distributions, index)
-        assert (stopped.returncode, len(index.projects)) == (1, project_count)
+        assert stopped.returncode == 1
+        assert len(index.projects) == project_count
         assert "Too many new projects" in stopped.stdout
         assert "The upload is incomplete" in stopped.stderr
         index.created_today = 0
@@ -96,7 +97,8 @@ def test_order_follows_extras_and_build_requirements(tmp_path, index):
 def test_upload_stops_at_a_project_of_another_account(small_release, index):
     index.projects_of_others.add("bleepstore-core")
     stopped = upload(small_release, index)
-    assert (stopped.returncode, index.projects) == (1, [])
+    assert stopped.returncode == 1
+    assert index.projects == []
     assert "403" in stopped.stdout
 
 
@@ -130,7 +132,8 @@ def test_each_file_is_uploaded_with_its_attestation(small_release, index):
 def test_unsafe_release_uploads_nothing(small_release, index, core, message):
     write_project(small_release, "bleepstore-core", **core)
     refused = upload(small_release, index)
-    assert (refused.returncode, index.projects) == (1, [])
+    assert refused.returncode == 1
+    assert index.projects == []
     assert message in refused.stderr
 
 

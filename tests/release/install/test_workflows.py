@@ -30,7 +30,8 @@ def recipes_of(target: str) -> str:
 def test_actionlint_finds_nothing():
     environ = {**os.environ, "PATH": f"{LINTERS}{os.pathsep}{os.environ['PATH']}"}  # it calls shellcheck
     done = subprocess.run([LINTERS / "actionlint", *WORKFLOWS], env=environ, capture_output=True, text=True)
-    assert (done.returncode, done.stdout + done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stdout + done.stderr == ""
 
 
 def test_workflows_run_all_levels_and_the_release_check():

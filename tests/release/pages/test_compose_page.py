@@ -93,12 +93,14 @@ def test_browser_may_upload_from_the_pages_of_the_shop(s3, endpoint, origin, all
 def test_browser_uploads_by_presigned_url_and_form(s3):
     put = s3.generate_presigned_url("put_object", {"Bucket": "uploads", "Key": "by-url"})
     reply = httpx.put(put, content=b"1", headers={"Origin": SHOP})
-    assert (reply.status_code, reply.headers["Access-Control-Allow-Origin"]) == (200, SHOP)
+    assert reply.status_code == 200
+    assert reply.headers["Access-Control-Allow-Origin"] == SHOP
     form = s3.generate_presigned_post("uploads", "by-form")
     reply = httpx.post(
         form["url"], data=form["fields"], files={"file": ("cat.jpg", b"2")}, headers={"Origin": SHOP}
     )
-    assert (reply.status_code, reply.headers["Access-Control-Allow-Origin"]) == (204, SHOP)
+    assert reply.status_code == 204
+    assert reply.headers["Access-Control-Allow-Origin"] == SHOP
     assert [item["Key"] for item in s3.list_objects_v2(Bucket="uploads")["Contents"]] == ["by-form", "by-url"]
 
 

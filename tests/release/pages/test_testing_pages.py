@@ -230,4 +230,5 @@ def test_curl_sets_a_fault_and_lists_its_request(tmp_path, start):
     (removed,) = json.loads(listed.lstrip()[end:])["faults"]
     assert "<Code>SlowDown</Code>" in error
     assert [request["operation"] for request in requests["requests"]] == ["ListBuckets"]
-    assert (removed["id"], removed["hits"]) == (json.loads(fault)["id"], 1)
+    assert removed["id"] == json.loads(fault)["id"]
+    assert removed["hits"] == 1

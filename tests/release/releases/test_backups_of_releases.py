@@ -46,4 +46,5 @@ def test_backup_of_a_release_is_restored_and_its_schema_is_accepted_after_an_upg
     assert check_schema(new / "metadata.db") == ()
     open_writer(data / "metadata.db", durable=False, new_store_id=str).close()
     update = json.loads(run("backup", data, backup, "--json"))
-    assert (update["removed"], update["kept"]) == ({"objects": 0, "bytes": 0}, None)
+    assert update["removed"] == {"objects": 0, "bytes": 0}
+    assert update["kept"] is None

@@ -163,7 +163,8 @@ def test_folder_is_served_at_its_new_place_and_an_excluded_object_keeps_its_meta
         tags = server.s3.get_object_tagging(Bucket="pictures", Key="private/diary.txt")["TagSet"]
         assert tags == [{"Key": "from", "Value": "s3"}]
         reply = get_anonymously(server, "/pictures/private/diary.txt")
-        assert (reply.status_code, reply.content) == (200, body("private/diary.txt", 100))
+        assert reply.status_code == 200
+        assert reply.content == body("private/diary.txt", 100)
 
 
 def test_comparison_notices_a_deleted_file_of_the_folder(stores):

@@ -147,7 +147,9 @@ def test_plugin_keeps_its_names_after_an_upgrade(release, tmp_path, monkeypatch)
     assert "Traceback" not in log
     assert run(server, "mv") == ("the command of the plugin\n", "")
     shown, errors = run(server, "config", "show")
-    assert (shown.count("\nlifecycle:"), shown.count("\nencryption:"), errors) == (1, 1, "")
+    assert shown.count("\nlifecycle:") == 1
+    assert shown.count("\nencryption:") == 1
+    assert errors == ""
     assert 'word: "lifecycle"' in shown
 
 
@@ -203,6 +205,8 @@ def test_sinks_get_the_kinds_of_events_of_their_version(tmp_path):
         s3.delete_object(Bucket="site", Key="a")
         wait_for(lambda: all(events(release)[-1] == "Removed:Delete" for release in VERSIONS))
     early = ["Created:Put", "Created:Copy", "Created:Put", "Removed:Delete"]
-    assert (events("f5aed7d")[-4:], events("e4efe20")[-4:]) == (early, early)
+    assert events("f5aed7d")[-4:] == early
+    assert events("e4efe20")[-4:] == early
     later = ["Tagging:Put", "Created:Copy", "Created:Post", "Removed:Delete"]
-    assert (events("d012972")[-4:], events("bc53116")[-4:]) == (later, later)
+    assert events("d012972")[-4:] == later
+    assert events("bc53116")[-4:] == later

@@ -114,11 +114,14 @@ def test_every_hook_of_a_plugin_of_a_release_is_used(installed, tmp_path):
         assert ask(server, "/", authorization="Bearer another")[0] == 403
         assert ask(server, "/~warm/key")[2] == "1" * 100_000
         status, headers, text = ask(server, "/warm?greeting")
-        assert (status, text) == (200, "hello from warm")
+        assert status == 200
+        assert text == "hello from warm"
         assert headers["x-example-operation"] == "GetBucketGreeting"
         wait_for(lambda: ask(server, "/inbox", "HEAD")[0] == 200)
         status, headers, text = ask(server, "/_bleepstore/example/buckets")
-        assert (status, headers["cache-control"], text) == (200, "no-store", "3")
+        assert status == 200
+        assert headers["cache-control"] == "no-store"
+        assert text == "3"
         wait_for(lambda: ask(server, "/warm/again", "PUT", b"1") and '"warm"' in journal.read_text())
         assert json.loads(journal.read_text().splitlines()[0])["name"] == "s3:ObjectCreated:Put"
     finally:
@@ -130,4 +133,6 @@ def test_command_of_a_plugin_of_a_release_runs(installed, tmp_path):
     variables = {**environment(), **environ, "PYTHONWARNINGS": "error", "PATH": os.environ["PATH"]}
     run = [*command(), "greet", "you"]
     done = subprocess.run(run, env=variables, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout, done.stderr) == (0, "hello you\n", "")
+    assert done.returncode == 0
+    assert done.stdout == "hello you\n"
+    assert done.stderr == ""

@@ -41,7 +41,8 @@ def test_release_opens_the_store_until_it_has_an_annotation(tmp_path: Path) -> N
         s3.put_object(Bucket=bucket, Key="old", Body=bytes(100_000))
         s3.rename_object(Bucket=bucket, Key="new", RenameSource="old")
         s3.delete_object_annotation(**note)
-        assert (server.stop(), feature_level_of(database)) == (0, level)
+        assert server.stop() == 0
+        assert feature_level_of(database) == level
         opened = scrub()
         assert opened.returncode == 0, opened.stdout + opened.stderr
 

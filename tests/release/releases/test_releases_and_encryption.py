@@ -60,12 +60,14 @@ def test_release_opens_the_store_until_an_object_is_encrypted(
         s3 = client(server.start().url)
         s3.put_bucket_encryption(Bucket="configured", ServerSideEncryptionConfiguration=rules)
         Command(server, "key", "rotate").finish()
-        assert (server.stop(), feature_level_of(database)) == (0, level)
+        assert server.stop() == 0
+        assert feature_level_of(database) == level
         opened = run_release(code, server, "scrub")
         assert opened.returncode == 0, opened.stdout + opened.stderr
 
         reply = client(server.start().url).put_object(Bucket="configured", Key="secret", Body=b"secret")
-        assert (reply["ServerSideEncryption"], server.stop()) == ("aws:kms", 0)
+        assert reply["ServerSideEncryption"] == "aws:kms"
+        assert server.stop() == 0
     finally:
         server.kill()
     assert feature_level_of(database) == ENCRYPTION_LEVEL

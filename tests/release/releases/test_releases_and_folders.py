@@ -83,9 +83,11 @@ def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(server
     assert server.keys("docs") == sorted([*KEPT, "edited"])
     assert ask(server.s3, "get_object", **DOCS, Key=EXCLUDED)["status"] == 404
     edited = server.s3.get_object(**DOCS, Key="edited")
-    assert (edited["Body"].read(), edited["Metadata"]) == (b"price=99", {})
+    assert edited["Body"].read() == b"price=99"
+    assert edited["Metadata"] == {}
     assert server.tags("docs", "edited") == {"team": "a"}
-    assert (server.rows(query), states(folder)) == (rows, files)
+    assert server.rows(query) == rows
+    assert states(folder) == files
     server.s3.complete_multipart_upload(**unfinished)
     assert server.s3.head_object(**DOCS, Key="unfinished")["Metadata"] == DESCRIPTION["Metadata"]
     new = facts(server, ["unfinished"])

@@ -46,7 +46,8 @@ def test_release_opens_the_store_until_it_uses_replication(
         s3.put_object(Bucket=source, Key="a")
         s3.delete_object(Bucket=source, Key="a")
         s3.delete_bucket_replication(Bucket=source)
-        assert (server.stop(), feature_level_of(database)) == (0, level)
+        assert server.stop() == 0
+        assert feature_level_of(database) == level
         if use == "rule":  # once is enough
             opened = scrub(code, server)
             assert opened.returncode == 0, opened.stdout + opened.stderr

@@ -163,7 +163,8 @@ def test_wrong_results_fail_even_if_they_pass_again(run) -> None:
 
 def test_test_that_times_out_twice_has_failed(run) -> None:
     code, lines = run("always", "good")
-    assert (code, lines[-1]) == (1, "failed twice: test_it.py::test_always")
+    assert code == 1
+    assert lines[-1] == "failed twice: test_it.py::test_always"
 
 
 @pytest.mark.ci
@@ -193,4 +194,5 @@ def test_skipped_module_fails_also_with_two_processes_and_a_flaky_test(run, tmp_
 
 def test_failed_test_that_is_skipped_in_the_second_run_has_failed(run) -> None:
     code, lines = run("timeout_then_skip")
-    assert (code, lines[-1]) == (1, "failed twice: test_it.py::test_timeout_then_skip")
+    assert code == 1
+    assert lines[-1] == "failed twice: test_it.py::test_timeout_then_skip"

@@ -43,6 +43,9 @@ def test_examples_depend_only_on_the_seed(pytester, monkeypatch):
 
     default = examples()
     seeded = examples("1", "all")
-    assert (len(default), default[0][:3], len(seeded), seeded[0][:3]) == (50, "few", 100, "all")
+    assert len(default) == 50
+    assert default[0][:3] == "few"
+    assert len(seeded) == 100
+    assert seeded[0][:3] == "all"
     assert examples("", "", "-p", "bleepstore.s3.table") == default
     assert examples("1", "all") == seeded != examples("2", "all")

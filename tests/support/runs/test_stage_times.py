@@ -22,7 +22,8 @@ def test_ci_prints_each_stage_and_keeps_output_and_status(tmp_path: Path, status
     )
     environ = {"PATH": os.environ["PATH"]}
     done = subprocess.run(["sh", ".ci/run"], cwd=tmp_path, env=environ, capture_output=True, text=True)
-    assert (bool(done.returncode), done.stderr.splitlines()[0]) == (bool(status), "error")
+    assert bool(done.returncode) == bool(status)
+    assert done.stderr.splitlines()[0] == "error"
     output, _, table = done.stdout.partition("processor  stage\n")
     assert "output of test-ci" in output
     stages = {line.rpartition(" s  ")[2].strip() for line in table.splitlines()}

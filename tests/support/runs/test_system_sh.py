@@ -48,7 +48,9 @@ def prepare(machine: Path) -> subprocess.CompletedProcess[str]:
 
 def test_programs_of_the_machine_are_used(machine: Path) -> None:
     done = prepare(machine)
-    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+    assert done.returncode == 0
+    assert done.stdout == ""
+    assert done.stderr == ""
     for name in sorted(program.name for program in machine.iterdir() if program.name not in TOOLS):
         program = machine.parent / "system/bin" / name
         said = subprocess.run(["sh", str(program), "--an", "option"], capture_output=True, text=True).stdout

@@ -119,7 +119,8 @@ def test_write_in_any_pieces_stores_the_same_bytes(sizes):
         return await staged.publish(), storage.memory.blobs[NAME]
 
     blob, stored = asyncio.run(write())
-    assert (blob.size, len(stored)) == (len(data), encrypted_size(len(data)))
+    assert len(stored) == encrypted_size(len(data))
+    assert blob.size == len(data)
     assert stored == (KEY.cipher(NAME).encrypt_all(data) if data else b"")
 
 

@@ -38,18 +38,20 @@ async def test_changed_object_is_read_as_it_is_now(server):
         "bucket", "key", b"theirs", headers={"content-type": "text/x"}, metadata={"who": "them"}
     )
     answer = await server.send("GET", "/bucket/key")
-    assert (answer.status, answer.body) == (200, b"theirs")
+    assert answer.status == 200
+    assert answer.body == b"theirs"
     assert answer.headers["etag"] == f'"{theirs.etag}"'
-    assert (answer.headers["content-type"], answer.headers["x-amz-meta-who"]) == ("text/x", "them")
+    assert answer.headers["content-type"] == "text/x"
+    assert answer.headers["x-amz-meta-who"] == "them"
     assert answer.headers["x-amz-tagging-count"] == "1"
     after = await server.row("key")
-    assert (after.properties.acl, after.properties.tags, after.properties.owner) == (
-        before.properties.acl,
-        before.properties.tags,
-        before.properties.owner,
-    )
+    assert after.properties.acl == before.properties.acl
+    assert after.properties.tags == before.properties.tags
+    assert after.properties.owner == before.properties.owner
     assert after.properties.acl is not None
-    assert (after.token, after.modified, after.size) == (theirs.token, theirs.modified, 6)
+    assert after.token == theirs.token
+    assert after.modified == theirs.modified
+    assert after.size == 6
     assert after.properties.attributes.checksum is None
     assert (await server.send("HEAD", "/bucket/key")).headers["content-length"] == "6"
 
@@ -61,14 +63,13 @@ async def test_object_written_again_with_the_same_bytes_has_its_new_date_and_hea
     later = before.modified // 1000 * 1000 + 3_600_000
     server.upstream.put("bucket", "key", body, headers={"content-type": "text/x"}, modified=later)
     answer = await server.send("GET", "/bucket/key")
-    assert (answer.body, answer.headers["content-type"]) == (body, "text/x")
+    assert answer.body == body
+    assert answer.headers["content-type"] == "text/x"
     assert parse_http_date(answer.headers["last-modified"]) == later
     if server.upstream.content_tokens:  # which show that the bytes are the same
         after = await server.row("key")
-        assert (after.etag, after.properties.attributes.checksum) == (
-            before.etag,
-            before.properties.attributes.checksum,
-        )
+        assert after.etag == before.etag
+        assert after.properties.attributes.checksum == before.properties.attributes.checksum
     changes = server.engine_seq()
     await server.get("/bucket/key")
     assert server.engine_seq() == changes
@@ -113,7 +114,8 @@ async def test_read_that_the_row_would_refuse_sees_the_changed_object(server, co
     theirs = f'"{server.upstream.put("bucket", "key", b"ours and theirs").etag}"'
     asked = {name: value.format(ours=ours, theirs=theirs) for name, value in condition.items()}
     answer = await server.send("GET", "/bucket/key", **asked)
-    assert (answer.status, answer.headers["etag"]) == (206 if "range" in asked else 200, theirs)
+    assert answer.status == (206 if "range" in asked else 200)
+    assert answer.headers["etag"] == theirs
     assert (await server.send("GET", "/bucket/key", if_none_match=theirs)).status == 304
 
 
@@ -189,7 +191,8 @@ async def test_change_during_a_download_closes_the_connection(server, caplog):
 
     server.upstream.when("read", second, times=9)
     answer = await server.send("GET", "/bucket/key")
-    assert (answer.status, answer.whole) == (200, False)
+    assert answer.status == 200
+    assert answer.whole is False
     assert "TokenMismatch: changed" in caplog.text
     assert "Traceback" not in caplog.text
 
@@ -260,7 +263,8 @@ async def test_put_of_object_that_always_changes_upstream_is_503(server):
         "publish", lambda: server.upstream.put("bucket", "key", b"theirs %d" % next(numbers)), times=99
     )
     answer = await server.send("PUT", "/bucket/key", b"never")
-    assert (answer.status, answer.code) == (503, "SlowDown")
+    assert answer.status == 503
+    assert answer.code == "SlowDown"
     assert (await server.get("/bucket/key")).startswith(b"theirs")
     assert server.upstream.traces() == ["bucket/key"]
 

@@ -111,7 +111,8 @@ async def test_put_interrupted_by_an_earlier_release_is_committed(launch, upstre
     await settled(server, upkeep=True)
     row = await server.row("key")
     assert row.properties == intent.command.properties
-    assert (row.properties.tags, row.properties.attributes.metadata) == (b"a=b", {"who": "new"})
+    assert row.properties.tags == b"a=b"
+    assert row.properties.attributes.metadata == {"who": "new"}
     assert await server.get("/bucket/key") == b"new"
     await agree(server)
 
@@ -368,7 +369,8 @@ async def test_interrupted_completion_can_be_repeated(server, launch, point, don
     assert again.status == 200
     assert again.text("ETag").endswith("-1&quot;")
     headed = await server.send("HEAD", "/bucket/key?partNumber=1")
-    assert (headed.status, headed.headers["x-amz-mp-parts-count"]) == (206, "1")
+    assert headed.status == 206
+    assert headed.headers["x-amz-mp-parts-count"] == "1"
     assert headed.headers["x-amz-meta-who"] == "new"
     assert await server.get("/bucket/key") == b"part"
     await remove_garbage(server.services)

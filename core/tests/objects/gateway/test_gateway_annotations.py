@@ -17,7 +17,8 @@ async def test_copy_has_annotations_and_overwrite_removes_them(server: Any) -> N
     assert (await server.send("PUT", "/bucket/new", x_amz_copy_source="bucket/old")).status == 200
     await server.put("/bucket/old", b"other")
     assert (await server.send("GET", f"/bucket/old{NOTE}")).status == 404
-    assert (await server.get(f"/bucket/new{NOTE}"), await server.get("/bucket/new")) == (b"text", b"data")
+    assert await server.get(f"/bucket/new{NOTE}") == b"text"
+    assert await server.get("/bucket/new") == b"data"
 
 
 @pytest.mark.parametrize(
@@ -34,5 +35,6 @@ async def test_annotation_is_501_if_the_gateway_passed_an_encryption_to_the_clou
     await server.put(f"/bucket/plain{NOTE}", b"text")
     put = await server.send("PUT", f"/bucket/encrypted{NOTE}", b"text")
     copy = await server.send("PUT", "/bucket/copy", x_amz_copy_source="bucket/plain", **encryption)
-    assert (put.status, copy.status) == (status, status)
+    assert put.status == status
+    assert copy.status == status
     assert (await server.row("copy") is None) is (status == 501)

@@ -10,5 +10,7 @@ pytestmark = pytest.mark.anyio
 async def test_rename_is_501_and_changes_nothing(server: Any) -> None:
     await server.put("/bucket/old", b"data")
     answer = await server.send("PUT", "/bucket/new?renameObject", x_amz_rename_source="old")
-    assert (answer.status, b"Copy the object and delete the source" in answer.body) == (501, True)
-    assert (await server.get("/bucket/old"), await server.row("new")) == (b"data", None)
+    assert answer.status == 501
+    assert b"Copy the object and delete the source" in answer.body
+    assert await server.get("/bucket/old") == b"data"
+    assert await server.row("new") is None

@@ -30,7 +30,8 @@ async def test_object_is_stored_upstream_under_bucket_and_key(server, size):
     assert held.metadata == {"who": "me"}
     assert await server.get("/bucket/a/key") == body
     headed = await server.send("HEAD", "/bucket/a/key")
-    assert (headed.status, headed.headers["content-length"]) == (200, str(size))
+    assert headed.status == 200
+    assert headed.headers["content-length"] == str(size)
     assert headed.headers["x-amz-meta-who"] == "me"
     assert await server.intents() == []
     assert server.upstream.traces() == ["bucket/a/key"]
@@ -114,7 +115,8 @@ async def test_put_without_an_answer_from_upstream_is_503_and_leaves_nothing(ser
     await server.put("/bucket/key", b"old")
     server.upstream.fail(point, Unavailable("upstream is down"))
     answer = await server.send("PUT", "/bucket/key", b"new")
-    assert (answer.status, answer.code) == (503, "SlowDown")
+    assert answer.status == 503
+    assert answer.code == "SlowDown"
     assert await server.get("/bucket/key") == b"old"
     assert server.upstream.traces() == ["bucket/key"]
     assert await server.intents() == []
@@ -129,7 +131,8 @@ async def test_put_while_upstream_is_silent_does_not_wait_for_its_outcome(server
     pause = server.upstream.pause(silent)
     async with asyncio.timeout(60):
         answer = await server.send("PUT", "/bucket/key", b"new")
-        assert (answer.status, answer.code) == (503, "SlowDown")
+        assert answer.status == 503
+        assert answer.code == "SlowDown"
         pause.resume()
         await server.put("/bucket/key", b"new")
     assert await server.get("/bucket/key") == b"new"
@@ -142,7 +145,8 @@ async def test_delete_while_upstream_is_silent_does_not_wait_for_its_outcome(ser
     pause = server.upstream.pause("stat")
     async with asyncio.timeout(60):
         answer = await server.send("DELETE", "/bucket/key")
-        assert (answer.status, answer.code) == (503, "SlowDown")
+        assert answer.status == 503
+        assert answer.code == "SlowDown"
         pause.resume()
         assert (await server.send("DELETE", "/bucket/key")).status == 204
 
@@ -152,7 +156,8 @@ async def test_get_and_delete_without_an_answer_from_upstream_are_503(server, po
     await server.put("/bucket/key", b"old")
     server.upstream.fail(point, Unavailable("upstream is down"))
     answer = await server.send("GET" if point == "open" else "DELETE", "/bucket/key")
-    assert (answer.status, answer.code) == (503, "SlowDown")
+    assert answer.status == 503
+    assert answer.code == "SlowDown"
     assert "status 503" in caplog.text
     assert "upstream is down" in caplog.text
     assert await server.get("/bucket/key") == b"old"
@@ -166,7 +171,8 @@ async def test_write_refused_by_upstream_leaves_no_intent(server, old):
     server.upstream.fail("publish", Unsupported("such a name"))
     server.upstream.fail("stat", Unsupported("such a name"), times=99)
     answer = await server.send("PUT", "/bucket/key", b"new")
-    assert (answer.status, answer.code) == (400, "InvalidRequest")
+    assert answer.status == 400
+    assert answer.code == "InvalidRequest"
     assert await server.intents() == []
     assert server.upstream.traces() == ([] if old is None else ["bucket/key"])
     assert (await server.send("DELETE", "/bucket/key")).status == 204
@@ -187,7 +193,8 @@ async def test_refusal_that_outlasts_requests_is_logged_once(server, caplog, fau
         await server.put(f"/bucket/{key}", b"body")
         refuse(key)
         answer = await server.send("GET", f"/bucket/{key}")
-        assert (answer.status, answer.code) == (status, code)
+        assert answer.status == status
+        assert answer.code == code
     assert caplog.text.count("an operator must act") == 1
 
 
@@ -197,7 +204,8 @@ async def test_refused_keys_leave_no_write_pending(server):
         server.upstream.fail(point, AccessRefused("the key is unknown"))
         server.upstream.fail("stat", AccessRefused("the key is unknown"), times=99)
         answer = await server.send(method, "/bucket/key", b"new" if method == "PUT" else b"")
-        assert (answer.status, answer.code) == (403, "UpstreamAccessDenied")
+        assert answer.status == 403
+        assert answer.code == "UpstreamAccessDenied"
         assert await server.intents() == []
         server.upstream.heal()
     assert await server.get("/bucket/key") == b"old"
@@ -210,7 +218,8 @@ async def test_delete_objects_with_refused_keys_is_one_error(server):
     document = b"<Delete><Object><Key>key</Key></Object></Delete>"
     digest = base64.b64encode(hashlib.md5(document).digest()).decode()
     answer = await server.send("POST", "/bucket?delete", document, content_md5=digest)
-    assert (answer.status, answer.code) == (403, "UpstreamAccessDenied")
+    assert answer.status == 403
+    assert answer.code == "UpstreamAccessDenied"
 
 
 async def test_key_over_the_limit_of_upstream_is_too_long(server):
@@ -222,7 +231,8 @@ async def test_key_over_the_limit_of_upstream_is_too_long(server):
         await server.send("PUT", path, x_amz_copy_source="/bucket/source"),
         await server.send("POST", f"{path}?uploads"),
     ):
-        assert (answer.status, answer.code) == (400, "KeyTooLongError")
+        assert answer.status == 400
+        assert answer.code == "KeyTooLongError"
         assert (
             answer.text("Message")
             == "Your key is too long: it has 27 bytes with its bucket and escapes, and the limit is 20"
@@ -234,7 +244,8 @@ async def test_key_over_the_limit_of_upstream_is_too_long(server):
 async def test_object_that_upstream_cannot_hold_is_refused_with_the_reason(server):
     server.upstream.fail("seal", Unsupported("no such metadata"))
     answer = await server.send("PUT", "/bucket/key", b"body")
-    assert (answer.status, answer.code) == (400, "InvalidRequest")
+    assert answer.status == 400
+    assert answer.code == "InvalidRequest"
     assert "no such metadata" in answer.text("Message")
 
 

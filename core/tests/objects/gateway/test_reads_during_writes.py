@@ -198,7 +198,8 @@ async def test_completed_write_succeeds_and_keeps_later_changes(reader, writer, 
     assert (await reader.send(method, path, body)).status in (200, 204)
     commands = reader.engine_seq()
     answer = await write.finish()
-    assert (answer.status, answer.headers["etag"]) == (200, etag)
+    assert answer.status == 200
+    assert answer.headers["etag"] == etag
     assert reader.engine_seq() == commands
 
 

@@ -66,19 +66,22 @@ async def test_upload_becomes_one_object_that_remembers_its_parts(server):
     assert done.text("ETag") == f"&quot;{etag_of(FIRST, LAST)}&quot;"
     held = server.upstream.objects["bucket/key"]
     assert held.data == FIRST + LAST
-    assert (held.headers["content-type"], held.metadata) == ("text/x", {"who": "me"})
+    assert held.headers["content-type"] == "text/x"
+    assert held.metadata == {"who": "me"}
     answer = await server.send("GET", "/bucket/key")
     assert answer.body == FIRST + LAST
     assert answer.headers["etag"] == f'"{etag_of(FIRST, LAST)}"'
     for number, body in ((1, FIRST), (2, LAST)):
         part = await server.send("GET", f"/bucket/key?partNumber={number}")
-        assert (part.status, part.body) == (206, body)
+        assert part.status == 206
+        assert part.body == body
         assert part.headers["x-amz-mp-parts-count"] == "2"
     attributes = await server.send("GET", "/bucket/key?attributes", x_amz_object_attributes="ObjectParts")
     assert attributes.text("PartsCount") == "2"
     assert (await server.row("key")).properties.acl is not None
     again = await complete(server, upload, *etags)
-    assert (again.status, again.body) == (200, done.body)
+    assert again.status == 200
+    assert again.body == done.body
     await remove_garbage(server.services)
     assert server.upstream.traces() == ["bucket/key"]
     assert list(await server.engine.garbage(10)) == []
@@ -288,7 +291,8 @@ async def test_part_that_another_worker_has_replaced_upstream_is_invalid_until_i
     pause.resume()
     etag = await first
     refused = await complete(server, upload, (1, etag))
-    assert (refused.status, refused.code) == (400, "InvalidPart")
+    assert refused.status == 400
+    assert refused.code == "InvalidPart"
     assert await server.intents() == []
     again = await put_part(server, upload, 1, b"first")
     assert (await complete(server, upload, (1, again))).status == 200
@@ -302,7 +306,8 @@ async def test_completion_with_a_missing_part_keeps_the_old_object(server, point
     etag = await put_part(server, upload, 1, LAST)
     server.upstream.fail(point, BlobMissing("the part is not there"))
     refused = await complete(server, upload, (1, etag))
-    assert (refused.status, refused.code) == (400, "InvalidPart")
+    assert refused.status == 400
+    assert refused.code == "InvalidPart"
     assert await server.get("/bucket/key") == b"old"
     assert await server.intents() == []
 
@@ -325,7 +330,9 @@ async def test_copy_is_an_object_of_its_own(server):
     copied = await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/source")
     assert copied.text("ETag") == put.headers["etag"].replace('"', "&quot;")
     held = server.upstream.objects["bucket/copy"]
-    assert (held.data, held.headers["content-type"], held.metadata) == (FIRST, "text/x", {"who": "me"})
+    assert held.data == FIRST
+    assert held.headers["content-type"] == "text/x"
+    assert held.metadata == {"who": "me"}
     await server.send("DELETE", "/bucket/source")
     await remove_garbage(server.services)
     assert await server.get("/bucket/copy") == FIRST
@@ -345,7 +352,8 @@ async def test_copy_onto_itself_replaces_the_metadata(server, body):
     assert copied.status == 200
     assert server.upstream.objects["bucket/key"].metadata == {"who": "new"}
     answer = await server.send("GET", "/bucket/key")
-    assert (answer.body, answer.headers["x-amz-meta-who"]) == (body, "new")
+    assert answer.body == body
+    assert answer.headers["x-amz-meta-who"] == "new"
 
 
 async def test_copy_of_a_multipart_object_has_the_md5_of_its_bytes(server):
@@ -353,7 +361,8 @@ async def test_copy_of_a_multipart_object_has_the_md5_of_its_bytes(server):
     await complete(server, upload, (1, await put_part(server, upload, 1, LAST)))
     await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/key")
     answer = await server.send("GET", "/bucket/copy")
-    assert (answer.body, answer.headers["etag"]) == (LAST, f'"{hashlib.md5(LAST).hexdigest()}"')
+    assert answer.body == LAST
+    assert answer.headers["etag"] == f'"{hashlib.md5(LAST).hexdigest()}"'
 
 
 async def test_refused_copy_changes_nothing(server):

@@ -108,9 +108,11 @@ async def test_write_with_unknown_key_gets_code_of_cloud_and_leaves_nothing(
     server: Server, write: Any
 ) -> None:
     answer = await write(server, KMS | {KEY: "alias/unknown"})
-    assert (answer.status, answer.code) == (400, "KMS.NotFoundException")
+    assert answer.status == 400
+    assert answer.code == "KMS.NotFoundException"
     assert set(server.upstream.traces()) <= {"bucket/source"}
-    assert (await server.row("key"), await server.intents()) == (None, [])
+    assert await server.row("key") is None
+    assert await server.intents() == []
 
 
 @writes
@@ -192,7 +194,8 @@ async def test_key_id_that_is_not_ascii_is_refused(server: Server) -> None:
 async def test_customer_key_without_support_of_backend_answers_501(server: Server, write: Any) -> None:
     server.gateway.storage.encryption_algorithms = frozenset(("AES256",))
     answer = await write(server, SSE_C)
-    assert (answer.status, "HTTPS" in answer.text("Message")) == (501, True)
+    assert answer.status == 501
+    assert "HTTPS" in answer.text("Message")
 
 
 @pytest.mark.parametrize("point", ["publish", "publish answered"])

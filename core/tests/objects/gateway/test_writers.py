@@ -110,7 +110,8 @@ async def test_put_during_a_stalled_write_of_another_process_is_503(launch, impa
     first = asyncio.create_task(one.put("/bucket/key", b"one"))
     await reached(pause)
     answer = await two.send("PUT", "/bucket/key", b"two")
-    assert (answer.status, answer.code) == (503, "SlowDown")
+    assert answer.status == 503
+    assert answer.code == "SlowDown"
     assert b"request rate" not in answer.body
     assert (await two.send("GET", "/bucket/key")).status == 404
     pause.resume()
@@ -188,7 +189,8 @@ async def test_caller_that_is_cancelled_cancels_nothing(server):
         await caller
     pause.resume()
     await server.gateway.stop()
-    assert (await server.row("key"), await server.intents()) == (None, [])
+    assert await server.row("key") is None
+    assert await server.intents() == []
     assert server.upstream.traces() == []
 
 

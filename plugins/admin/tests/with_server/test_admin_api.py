@@ -57,7 +57,9 @@ def test_unfinished_uploads_are_listed_and_aborted(admin, s3, bucket):
     upload = s3.create_multipart_upload(Bucket=bucket, Key="dir/\x1b[31m \u00e9")["UploadId"]
     s3.upload_part(Bucket=bucket, Key="dir/\x1b[31m \u00e9", UploadId=upload, PartNumber=1, Body=b"12345")
     (found,) = json.loads(admin("uploads", bucket, "--json"))["uploads"]
-    assert (found["id"], found["parts"], found["bytes"]) == (upload, 1, 5)
+    assert found["id"] == upload
+    assert found["parts"] == 1
+    assert found["bytes"] == 5
     assert "\x1b" not in admin("uploads")
     assert upload in admin("uploads", bucket, "--abort", upload)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
@@ -66,7 +68,8 @@ def test_unfinished_uploads_are_listed_and_aborted(admin, s3, bucket):
 def test_quota_command_accepts_units_and_keeps_other_quotas(admin, bucket):
     admin("quota", bucket, "--size", "1KiB")
     found = json.loads(admin("quota", bucket, "--objects", "5", "--json"))
-    assert (found["max_bytes"], found["max_objects"]) == (1024, 5)
+    assert found["max_bytes"] == 1024
+    assert found["max_objects"] == 5
     assert "1.0 KiB, 5 objects" in admin("usage")
     assert json.loads(admin("quota", bucket, "--size", "none", "--json"))["max_bytes"] is None
 
@@ -82,7 +85,9 @@ def test_deleted_objects_are_kept_and_lifecycle_calls_leave_the_setting(admin, s
     assert json.loads(admin("keep-deleted", bucket, "--json")) == {"days": 1, "versioning": "Enabled"}
     assert main(("lifecycle", bucket, "--days", "3", "--json")) == 0
     (due,) = json.loads(capsys.readouterr().out)["due"]
-    assert (due["rule"], due["action"], due["first"]) == ("keep_deleted", "remove-version", ["cat"])
+    assert due["rule"] == "keep_deleted"
+    assert due["action"] == "remove-version"
+    assert due["first"] == ["cat"]
     s3.delete_object(Bucket=bucket, Key="cat", VersionId=marker)
     assert s3.get_object(Bucket=bucket, Key="cat")["Body"].read() == b"meow"
     assert main(("lifecycle", bucket, "cat")) == 0
@@ -151,7 +156,8 @@ def test_last_requests_are_shown_without_waiting_for_new_ones(server, admin, s3,
     assert [line.split()[5] for line in shown] == [f"{bucket}/last/3", f"{bucket}/last/4"]
     datetime.fromisoformat(" ".join(shown[0].split()[:2]))
     (one,) = map(json.loads, admin("requests", "--bucket", bucket, "-n", "1", "--json").splitlines())
-    assert (one["key"], one["status"]) == ("last/4", 200)
+    assert one["key"] == "last/4"
+    assert one["status"] == 200
     assert admin("requests", "--bucket", bucket, "--errors") == ""
 
 
@@ -215,7 +221,9 @@ def test_analytics_command_writes_the_exports(admin, s3, bucket, capsys):
         configuration["Filter"] = {"Prefix": "new/"}
         s3.put_bucket_analytics_configuration(Bucket=bucket, Id=name, AnalyticsConfiguration=configuration)
     (written, _) = json.loads(admin("analytics", "run", bucket, "--json"))["exports"]
-    assert (written["objects"], written["bytes"], written["problem"]) == (1, 5, "")
+    assert written["objects"] == 1
+    assert written["bytes"] == 5
+    assert written["problem"] == ""
     text = s3.get_object(Bucket=bucket, Key=written["key"])["Body"].read().decode()
     assert ",all,prefix=new/,STANDARD,ALL,1,,0.000005," in text
     s3.delete_object(Bucket=target, Key=f"{bucket}/lost/storage-class-analysis.csv")

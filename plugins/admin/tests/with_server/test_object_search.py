@@ -47,7 +47,8 @@ def test_search_without_signature_is_refused_for_a_public_bucket(server, s3, buc
     wire = Wire(server)
     target = f"/_bleepstore/v1/buckets/{bucket}/find"
     reply = wire.raw(f"GET {target} HTTP/1.1\r\nHost: {wire.host}\r\n\r\n".encode())
-    assert (reply.status, json.loads(reply.body)["code"]) == (403, "AccessDenied")
+    assert reply.status == 403
+    assert json.loads(reply.body)["code"] == "AccessDenied"
 
 
 def test_search_with_invalid_parameters_is_refused(server, bucket):
@@ -81,7 +82,8 @@ def test_find_prints_matching_objects(find, s3, bucket):
     for key, size in (("Cat%.jpg", 3000), ("\x1b[31mcat", 1), ("dog.jpg", 2000)):
         s3.put_object(Bucket=bucket, Key=key, Body=bytes(size))
     code, output = find(bucket, "cat")
-    assert (code, "\x1b" not in output) == (0, True)
+    assert code == 0
+    assert "\x1b" not in output
     assert [line.split()[-1] for line in output.splitlines()] == ["\\x1b[31mcat", "Cat%.jpg"]
     for arguments, keys in (
         ((bucket, "%"), ["Cat%.jpg"]),
@@ -93,7 +95,8 @@ def test_find_prints_matching_objects(find, s3, bucket):
         ((bucket, "--prefix", "private/"), ["private/b"]),
     ):
         code, output = find(*arguments, "--json")
-        assert (code, [one["key"] for one in json.loads(output)["objects"]]) == (0, keys)
+        assert code == 0
+        assert [one["key"] for one in json.loads(output)["objects"]] == keys
 
 
 def test_find_without_result_exits_with_1(find, bucket):

@@ -46,20 +46,26 @@ def test_named_rights_give_exactly_their_folder(own, new_user, bucket, folder, r
     user = new_user(*statements(rights, f"{bucket}/{folder}"))
     reply = own(user)
     assert summary(reply.folders) == {f"{bucket}/{folder}" if folder else bucket: letters}
-    assert (reply.user, reply.actions, reply.patterns, reply.truncated) == (user.user, set(), (), False)
+    assert reply.user == user.user
+    assert reply.actions == set()
+    assert reply.patterns == ()
+    assert reply.truncated is False
 
 
 def test_user_without_rights_gets_the_name_and_still_cannot_list_buckets(own, new_user, connect):
     for user in (new_user(), new_user(deny("*"))):
         reply = own(user)
-        assert (reply.user, reply.folders, reply.patterns) == (user.user, (), ())
+        assert reply.user == user.user
+        assert reply.folders == ()
+        assert reply.patterns == ()
         assert outcome(connect("s3", user).list_buckets) == "403 AccessDenied"
 
 
 def test_accounts_have_no_folders_and_unsigned_calls_are_refused(own, server, bucket):
     for account in (FIRST, SECOND):
         reply = own(account)
-        assert (reply.user, reply.folders) == (None, ())
+        assert reply.user is None
+        assert reply.folders == ()
         assert reply.actions == {"s3:ListAllMyBuckets", "s3:CreateBucket"}
     assert [own(one, bucket, "a/").parents for one in (FIRST, SECOND)] == [("", "a/"), ()]
     assert httpx.get(f"{server.url}/_bleepstore/v1/own-folders", trust_env=False).status_code == 403
@@ -87,7 +93,9 @@ def test_keys_and_sessions_learn_only_the_folders_within_their_limits(
     key = add_access_key(server.url, FIRST, UserName=user.user, PolicyDocument=policy(*limit))
     assert summary(own(key).folders) == {f"{bucket}/a/x/": "lr"}
     session = own(new_session(user, allow("s3:PutObject", "*/b/in/*")))
-    assert (session.user, summary(session.folders), session.patterns) == (None, {f"{bucket}/b/in/": "w"}, ())
+    assert session.user is None
+    assert summary(session.folders) == {f"{bucket}/b/in/": "w"}
+    assert session.patterns == ()
     assert summary(own(new_session(FIRST, *limit[:4])).folders) == {f"{bucket}/a/x/": "lr"}
 
 
@@ -111,7 +119,8 @@ def test_missing_and_refused_buckets_give_the_same_reply(own, new_user, bucket, 
 def test_patterns_are_applied_only_to_a_name_that_the_caller_knows(own, new_user, bucket):
     user = new_user(allow("s3:PutObject", "iam-*/in/*"))
     reply = own(user)
-    assert (reply.folders, summary(reply.patterns)) == ((), {"iam-*/in/": "w"})
+    assert reply.folders == ()
+    assert summary(reply.patterns) == {"iam-*/in/": "w"}
     assert summary(own(user, bucket).folders) == {f"{bucket}/in/": "w"}
     assert summary(own(new_user(allow("s3:*", f"{bucket}*"))).folders) == {bucket: "lrwd"}
 
@@ -133,7 +142,8 @@ def test_many_folders_are_truncated_and_long_prefixes_refused(own, iam, new_user
         managed = iam.create_policy(PolicyName=user.user + part, PolicyDocument=document)
         iam.attach_user_policy(UserName=user.user, PolicyArn=managed["Policy"]["Arn"])
     reply = own(user)
-    assert (reply.truncated, 490 < len(reply.folders) <= 500) == (True, True)
+    assert reply.truncated is True
+    assert 490 < len(reply.folders) <= 500
     for arguments in ((bucket, "/" * 1025), (None, "a/")):
         with pytest.raises(ClientError, match="prefix requires bucket"):
             own(user, *arguments)

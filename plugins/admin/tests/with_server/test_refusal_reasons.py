@@ -31,7 +31,8 @@ def test_missing_permission_is_the_reason(recorded, connect, new_user, bucket):
     with refused("AccessDenied", 403):
         connect("s3", pair).put_object(Bucket=bucket, Key="a", Body=b"")
     (one,) = recorded(user=pair.user)
-    assert (one["status"], one["operation"]) == (403, "PutObject")
+    assert one["status"] == 403
+    assert one["operation"] == "PutObject"
     assert one["rule"] == f"no policy of user {pair.user} allows s3:PutObject"
 
 
@@ -48,9 +49,11 @@ def test_statement_of_the_bucket_policy_is_the_reason(server, recorded, s3, buck
     statements = ({**allow("s3:*", f"{bucket}/*"), "Principal": "*"}, deny("s3:GetObject", f"{bucket}/a"))
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(statements[0], {**statements[1], "Principal": "*"}))
     reply = Unsigned(server).ask("GET", f"/{bucket}/a")
-    assert (reply.status, b"statement" in reply.body) == (403, False)
+    assert reply.status == 403
+    assert b"statement" not in reply.body
     (one,) = recorded(bucket=bucket, errors=1)
-    assert (one["user"], one["rule"]) == ("-", "statement 2 of the bucket policy denies s3:GetObject")
+    assert one["user"] == "-"
+    assert one["rule"] == "statement 2 of the bucket policy denies s3:GetObject"
 
 
 def test_object_lock_is_the_reason(recorded, s3, name):

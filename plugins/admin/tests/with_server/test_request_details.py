@@ -34,12 +34,14 @@ def test_details_have_query_headers_and_deleted_keys(watched, s3, bucket):
     keys = [f"k{number}" for number in range(1000)]
     delete = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in keys]})
     details = traced_request(watched, id=request_id(put))["details"]
-    assert (details["path"], details["keys"]) == (f"/{bucket}/%C3%BC", None)
+    assert details["path"] == f"/{bucket}/%C3%BC"
+    assert details["keys"] is None
     assert details["request_headers"].items() >= {"content-type": "a/b", "x-amz-meta-author": "me"}.items()
     assert details["reply_headers"]["etag"] == put["ETag"]
     assert traced_request(watched, id=request_id(listing))["details"]["query"]["prefix"] == "a b/"
     details = traced_request(watched, id=request_id(delete))["details"]
-    assert ([key["key"] for key in details["keys"]], details["more_keys"]) == (keys, 0)
+    assert [key["key"] for key in details["keys"]] == keys
+    assert details["more_keys"] == 0
 
 
 @pytest.mark.parametrize("version", ["s3v4", "s3"])
@@ -105,9 +107,11 @@ def test_details_and_metadata_need_their_own_action(watched, new_user, bucket):
 
     reader = user("bleepstore:List*", "bleepstore:Get*")
     reply = reader.ask("GET", f"{target}&details=1")
-    assert (reply.status, b"bleepstore:TraceRequests" in reply.body) == (403, True)
+    assert reply.status == 403
+    assert b"bleepstore:TraceRequests" in reply.body
     body = reader.ask("GET", target).body
-    assert (b"x-amz-meta-patient" in body, b"private" in body) == (True, False)
+    assert b"x-amz-meta-patient" in body
+    assert b"private" not in body
     assert user("bleepstore:TraceRequests").ask("GET", f"{target}&details=1").status == 403
     reply = user("bleepstore:ListRequests", "bleepstore:TraceRequests").ask("GET", f"{target}&details=1")
     assert json.loads(reply.body)["requests"] == [refusal]
@@ -132,6 +136,8 @@ def test_without_a_watcher_only_refusals_have_details(tmp_path):
         created, listed = wait_for(lambda: len(both := traced(server, bucket="unwatched")) == 2 and both)
     finally:
         server.kill()
-    assert (created["status"], created["details"], listed["status"]) == (200, None, 403)
+    assert created["status"] == 200
+    assert created["details"] is None
+    assert listed["status"] == 403
     assert listed["details"]["query"]["prefix"] == "p" * 1023 + "…"
     assert len(json.dumps(listed["details"])) < 8000

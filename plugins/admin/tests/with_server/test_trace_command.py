@@ -50,7 +50,8 @@ def test_trace_writes_each_request_into_a_pipe_and_ends_with_ctrl_c(server, s3, 
         with pytest.raises(s3.exceptions.NoSuchKey):
             s3.get_object(Bucket=bucket, Key="missing\x1b[2J\u202e")
         line = process.stdout.readline()
-        assert (line.isascii(), json.loads(line)["key"]) == (True, "missing\x1b[2J\u202e")
+        assert line.isascii() is True
+        assert json.loads(line)["key"] == "missing\x1b[2J\u202e"
         process.send_signal(signal.SIGINT)
         assert (*process.communicate(), process.returncode) == ("", "", 130)
 
@@ -59,7 +60,8 @@ def test_trace_writes_each_request_into_a_pipe_and_ends_with_ctrl_c(server, s3, 
 def test_trace_ends_without_a_further_request_if_the_pipe_is_closed(server, name):
     with tracing(server, "--bucket", name) as process:
         process.stdout.close()
-        assert (process.stderr.read(), process.wait()) == ("", 0)
+        assert process.stderr.read() == ""
+        assert process.wait() == 0
 
 
 def follow(monkeypatch, replies, *, follows):
@@ -92,7 +94,8 @@ def test_only_trace_continues_after_a_restart_and_shows_no_request_twice(monkeyp
     ]
     out, err = capsys.readouterr()
     assert [json.loads(line)["id"] for line in out.splitlines()] == ["a", "b", "c"]
-    assert (err.count("waiting to reconnect"), "only the requests to node n1" in err) == (1, True)
+    assert err.count("waiting to reconnect") == 1
+    assert "only the requests to node n1" in err
     assert follow(monkeypatch, [502], follows=True) == [""]
     assert follow(monkeypatch, ["a", 502], follows=False) == ["", "0-9"]
 
@@ -115,7 +118,8 @@ def test_cause_replaces_the_general_advice(requests, connect, bucket):
     with pytest.raises(ClientError):
         wrong.get_object(Bucket=bucket, Key="a")
     (line,) = requests("SignatureDoesNotMatch", "--errors").splitlines()
-    assert ("secret key" in line, "signing method" in line) == (True, False)
+    assert "secret key" in line
+    assert "signing method" not in line
 
 
 def test_verbose_shows_query_headers_and_keys_as_text(requests, server, s3, bucket):
@@ -155,7 +159,8 @@ def test_verbose_names_the_missing_action(run, new_user, monkeypatch, may_list):
     monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", user.access_key)
     monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", user.secret_key)
     code, out, err = run("-v", command="trace")
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert ("needs the action bleepstore:TraceRequests" if may_list else "bleepstore:ListRequests") in err
 
 
@@ -168,6 +173,7 @@ def test_server_of_0_5_is_followed_but_has_no_details(tmp_path):
             server.s3.list_buckets()
             assert " 200 ListBuckets " in process.stdout.readline()
         done = run_command("trace", "-v", "--endpoint", server.url, "--config", server.configure())
-        assert (done.returncode, "needs a server newer than 0.5" in done.stderr) == (2, True)
+        assert done.returncode == 2
+        assert "needs a server newer than 0.5" in done.stderr
     finally:
         server.kill()

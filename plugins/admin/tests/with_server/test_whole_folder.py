@@ -79,4 +79,5 @@ def test_objects_that_alternate_with_folders_are_listed_as_without_a_delimiter(s
         assert [each["Prefix"] for each in page["CommonPrefixes"]] == [f"{n}/" for n in names[: limit // 2]]
         assert page["IsTruncated"] == (limit < 28)
     columns = list_folder(Wire(server), bucket, prefix="ü/")[1]["objects"]
-    assert (columns["size"], columns["etag"]) == (list(range(14)), [each["ETag"][1:-1] for each in objects])
+    assert columns["size"] == list(range(14))
+    assert columns["etag"] == [each["ETag"][1:-1] for each in objects]

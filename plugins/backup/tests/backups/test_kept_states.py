@@ -41,7 +41,8 @@ def test_loss_keeps_a_state_that_a_later_loss_does_not_evict(stopped):
     stopped.back_up()
     stopped.delete("a")
     result = stopped.back_up()
-    assert (result["removed"], result["kept"]) == ({"objects": 1, "bytes": 5}, None)
+    assert result["removed"] == {"objects": 1, "bytes": 5}
+    assert result["kept"] is None
     stopped.delete(["photo"])
     first = stopped.back_up()["kept"]
     stopped.delete("bcdefghi")

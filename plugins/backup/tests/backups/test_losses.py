@@ -65,7 +65,8 @@ async def test_old_versions_and_markers_neither_count_as_lost_nor_hide_a_loss(st
     await store.back_up()
     await store.put("a")
     point = await store.back_up()
-    assert (point.lost_objects, point.lost_bytes) == (1, 100)
+    assert point.lost_objects == 1
+    assert point.lost_bytes == 100
 
 
 async def test_folder_loses_only_the_versions_that_a_removed_snapshot_had_alone(store):

@@ -128,7 +128,8 @@ def test_line_has_tls_version_and_cipher(tmp_path: Path) -> None:
         enable(s3, "logs")
         s3.put_object(Bucket="logs", Key="key")
         line = wait_for_line(s3, lambda line: line["key"] == "key")
-    assert (line["tls"], line["cipher"]) == ("TLSv1.3", "TLS_AES_256_GCM_SHA384")
+    assert line["tls"] == "TLSv1.3"
+    assert line["cipher"] == "TLS_AES_256_GCM_SHA384"
 
 
 def test_refused_requests_are_logged(s3: Any, server: Server) -> None:
@@ -138,9 +139,13 @@ def test_refused_requests_are_logged(s3: Any, server: Server) -> None:
     with pytest.raises(ClientError):
         client(server, secret="wrong").get_object(Bucket="photos", Key="key")
     line = wait_for_line(s3, lambda line: line["error"] == "NoSuchKey")
-    assert (line["status"], line["key"], line["size"]) == ("404", "none", "-")
+    assert line["status"] == "404"
+    assert line["key"] == "none"
+    assert line["size"] == "-"
     line = wait_for_line(s3, lambda line: line["error"] == "SignatureDoesNotMatch")
-    assert (line["status"], line["requester"], line["operation"]) == ("403", "-", "REST.GET.OBJECT")
+    assert line["status"] == "403"
+    assert line["requester"] == "-"
+    assert line["operation"] == "REST.GET.OBJECT"
 
 
 HOSTILE = 'a" 200 - "b\\ \u00fc'
@@ -200,9 +205,13 @@ def test_copy_has_a_line_for_its_source(s3: Any) -> None:
     s3.copy_object(Bucket="logs", Key="other", CopySource="photos/source")
     s3.copy_object(Bucket="photos", Key="copy", CopySource="photos/source")
     source = wait_for_line(s3, lambda line: line["operation"] == "REST.COPY.OBJECT_GET", prefix="log/")
-    assert (source["bucket"], source["key"], source["size"]) == ("photos", "source", "3")
+    assert source["bucket"] == "photos"
+    assert source["key"] == "source"
+    assert source["size"] == "3"
     copy = wait_for_line(s3, lambda line: line["operation"] == "REST.COPY.OBJECT", prefix="log/")
-    assert (copy["bucket"], copy["key"], copy["size"]) == ("photos", "copy", "3")
+    assert copy["bucket"] == "photos"
+    assert copy["key"] == "copy"
+    assert copy["size"] == "3"
 
 
 @pytest.mark.full
@@ -211,7 +220,8 @@ def test_form_upload_is_logged_as_a_write_of_its_object(s3: Any) -> None:
     reply = httpx.post(form["url"], data=form["fields"], files={"file": b"12345"}, trust_env=False)
     assert reply.status_code == 204
     line = wait_for_line(s3, lambda line: line["key"] == "form")
-    assert (line["operation"], line["size"]) == ("REST.POST.OBJECT", "5")
+    assert line["operation"] == "REST.POST.OBJECT"
+    assert line["size"] == "5"
 
 
 def test_partitioned_names_have_account_region_bucket_and_date(s3: Any) -> None:

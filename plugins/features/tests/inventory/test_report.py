@@ -71,7 +71,8 @@ def rows_of(read):
         rows = []
         for file in manifest["files"]:
             content = await read(file["key"])
-            assert (len(content), hashlib.md5(content).hexdigest()) == (file["size"], file["MD5checksum"])
+            assert len(content) == file["size"]
+            assert hashlib.md5(content).hexdigest() == file["MD5checksum"]
             text = io.StringIO(gzip.decompress(content).decode(), newline="")
             rows += [dict(zip(columns, row, strict=True)) for row in csv.reader(text)]
         return rows
@@ -174,7 +175,8 @@ async def test_duckdb_and_pyarrow_read_parquet(services, store, bucket, read, tm
 @pytest.mark.parametrize("format", ["CSV", "Parquet"])
 async def test_empty_bucket_has_a_report_without_rows(services, bucket, reports, format):
     report = await write_report(services, bucket, inventory(format=format))
-    assert (report.rows, report.files) == (0, 1)
+    assert report.rows == 0
+    assert report.files == 1
 
 
 async def test_versions_and_delete_markers_are_listed_on_request(services, store, bucket, reports, rows_of):

@@ -202,7 +202,9 @@ async def test_configuration_is_read_as_it_was_stored(services, configure, bucke
     stored = configuration(filter=InventoryFilter(prefix="a b"), optional_fields=("Size", "ETag"))
     await configure(stored)
     (found,) = await read_inventories(services, bucket)
-    assert (found.id, found.destination, found.prefix) == ("daily", "reports", "a b")
+    assert found.id == "daily"
+    assert found.destination == "reports"
+    assert found.prefix == "a b"
     assert found.fields == ("Size", "ETag")
     assert not found.weekly
     assert found.folder("bucket") == "bucket/daily/"

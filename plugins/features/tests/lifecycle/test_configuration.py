@@ -40,7 +40,8 @@ async def test_configuration_comes_back_byte_for_byte(house):
 async def test_transition_to_an_archive_needs_the_setting(house, storage_class):
     """Wire trap 72"""
     refused = await put(house, TRANSITION % storage_class)
-    assert (refused.status, b"storage.cold_classes: accept" in refused.body) == (501, True)
+    assert refused.status == 501
+    assert b"storage.cold_classes: accept" in refused.body
     assert (await house.send("GET", "/bucket?lifecycle")).status == 404
     storage = StorageSettings(inline_limit=0, cold_classes="accept")
     object.__setattr__(house.services, "settings", Settings(storage=storage))
@@ -75,7 +76,8 @@ async def test_rule_of_minio_that_s3_does_not_know_is_not_implemented(house, ele
 async def test_rule_with_a_misspelt_filter_is_refused(house, filtered):
     """If the element were ignored, the rule would delete all objects."""
     answer = await put(house, RULE.replace(b"<Filter/>", filtered))
-    assert (answer.status, b"MalformedXML" in answer.body) == (400, True)
+    assert answer.status == 400
+    assert b"MalformedXML" in answer.body
     assert (await house.send("GET", "/bucket?lifecycle")).status == 404
 
 

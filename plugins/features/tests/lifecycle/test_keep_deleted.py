@@ -134,7 +134,8 @@ async def test_turned_off_setting_keeps_no_new_deletes_and_removes_old_versions_
     assert await versions() == []
     await keep(None)
     await keep(7)
-    assert (await kept_days(services, bucket.id), await document("versioning")) == (7, b"Enabled")
+    assert await kept_days(services, bucket.id) == 7
+    assert await document("versioning") == b"Enabled"
 
 
 async def test_versions_are_kept_if_a_client_enables_versioning_after_the_setting_was_turned_off(

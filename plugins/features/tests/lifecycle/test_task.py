@@ -301,7 +301,8 @@ async def test_walk_gives_way_to_clients_unless_the_disk_is_nearly_full(
         await store.put(bucket, f"k{number}")
     store.now += 3 * DAY
     await Lifecycle().round(services)
-    assert (await keys(), len(delays)) == ([], 4 if gives_way else 0)
+    assert await keys() == []
+    assert len(delays) == (4 if gives_way else 0)
 
 
 async def test_jump_of_the_clock_stops_rules_until_it_is_confirmed(services, store, bucket, put_rules, keys):

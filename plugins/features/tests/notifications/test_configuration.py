@@ -120,7 +120,9 @@ async def test_target_that_does_not_answer_is_refused_without_its_address(
 ) -> None:
     down = "arn:bleepstore:sqs::down:webhook"
     reply = await put(house, rule(), rule(down, event="s3:ObjectAcl:Put"))
-    assert (reply.status, down.encode() in reply.body, b"192.0.2.1" in reply.body) == (400, True, False)
+    assert reply.status == 400
+    assert down.encode() in reply.body
+    assert b"192.0.2.1" not in reply.body
     assert targets.tested == []
     assert "notification target down does not answer" in caplog.text
 
@@ -143,12 +145,14 @@ async def test_skipped_validation_reaches_no_target(house: Any, targets: Recordi
     reply = await put(
         house, rule(down), rule(OTHER, event="s3:ObjectAcl:Put"), x_amz_skip_destination_validation="true"
     )
-    assert (reply.status, targets.tested) == (200, [])
+    assert reply.status == 200
+    assert targets.tested == []
 
 
 async def test_event_bridge_is_not_implemented(house: Any) -> None:
     reply = await put(house, "<EventBridgeConfiguration/>")
-    assert (reply.status, b"QueueConfiguration" in reply.body) == (501, True)
+    assert reply.status == 501
+    assert b"QueueConfiguration" in reply.body
 
 
 async def test_misspelled_filter_is_refused(house: Any, targets: RecordingTargets) -> None:
@@ -180,7 +184,8 @@ async def test_configuration_beyond_a_limit_is_refused(
     house: Any, targets: RecordingTargets, rules: list[str], message: str
 ) -> None:
     reply = await put(house, *rules)
-    assert (reply.status, message in reply.body.decode()) == (400, True)
+    assert reply.status == 400
+    assert message in reply.body.decode()
 
 
 async def test_event_names_are_those_of_the_api() -> None:

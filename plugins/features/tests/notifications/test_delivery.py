@@ -155,7 +155,9 @@ async def test_target_that_was_down_gets_all_messages_by_itself(
     assert messages[0] == "notification target jobs is failing, will retry: nobody listens"
     assert messages[1].startswith("notification target jobs recovered after ")
     state = read_states(services)["jobs"]
-    assert (state.delivered, state.answer, state.failing_since) == (40, "accepted", None)
+    assert state.delivered == 40
+    assert state.answer == "accepted"
+    assert state.failing_since is None
 
 
 async def test_refused_message_is_skipped_after_ten_attempts(
@@ -180,7 +182,8 @@ async def test_refused_message_is_skipped_after_ten_attempts(
         "bucket/wrong: HTTP 400: no such field"
     ]
     state = read_states(services)["jobs"]
-    assert (state.delivered, state.refused) == (2, 1)
+    assert state.delivered == 2
+    assert state.refused == 1
 
 
 async def test_message_that_always_fails_is_skipped_if_the_target_accepts_others(
@@ -271,7 +274,9 @@ async def test_long_outage_of_a_webhook_loses_no_event(
             await store.put(bucket, key)
         await wait_for_empty_backlog(services)
     state = read_states(services)["jobs"]
-    assert (consumer.answers, state.delivered, state.refused) == ([], 1 + len(keys), 0)
+    assert consumer.answers == []
+    assert state.delivered == 1 + len(keys)
+    assert state.refused == 0
 
 
 async def test_stop_with_waiting_messages_about_one_key_raises_nothing(
@@ -327,5 +332,6 @@ async def test_full_disk_neither_stops_nor_repeats_deliveries(
     finally:
         task.cancel()
         await asyncio.wait((task,))
-    assert (recorder.keys, batches) == (["a", "b"], [["a", "b"]])
+    assert recorder.keys == ["a", "b"]
+    assert batches == [["a", "b"]]
     assert len([record for record in caplog.records if "the disk is full" in record.getMessage()]) == 2

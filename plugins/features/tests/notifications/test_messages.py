@@ -69,7 +69,8 @@ def test_version_of_a_bucket_with_suspended_versioning_is_null() -> None:
 def test_transition_has_the_new_storage_class() -> None:
     (record,) = message("s3:LifecycleTransition", storage_class="GLACIER")["Records"]
     data = {"transitionEventData": {"destinationStorageClass": "GLACIER"}}
-    assert (record["eventName"], record["lifecycleEventData"]) == ("LifecycleTransition", data)
+    assert record["eventName"] == "LifecycleTransition"
+    assert record["lifecycleEventData"] == data
 
 
 @pytest.mark.parametrize("name", ["s3:ObjectRemoved:DeleteMarkerCreated", "s3:LifecycleExpiration:Delete"])
@@ -112,9 +113,11 @@ def test_later_event_has_the_greater_sequencer_as_text() -> None:
 def test_format_minio_has_the_envelope_of_minio() -> None:
     """Wire trap 152"""
     body = message(format="minio", key="in/grün 1.jpg")
-    assert (body["EventName"], body["Key"]) == ("s3:ObjectCreated:Put", "photos/in/grün 1.jpg")
+    assert body["EventName"] == "s3:ObjectCreated:Put"
+    assert body["Key"] == "photos/in/grün 1.jpg"
     (record,) = body["Records"]
-    assert (record["eventName"], record["eventSource"]) == ("s3:ObjectCreated:Put", "minio:s3")
+    assert record["eventName"] == "s3:ObjectCreated:Put"
+    assert record["eventSource"] == "minio:s3"
     assert record["s3"]["object"]["key"] == "in%2Fgr%C3%BCn+1.jpg"
     assert record["userIdentity"] == {"principalId": "AIDAEXAMPLEALICE"}  # an event of an earlier release
     assert record["source"] == {"host": "192.0.2.10", "port": "", "userAgent": ""}

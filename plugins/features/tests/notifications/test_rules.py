@@ -37,8 +37,12 @@ def test_rules_are_read_from_all_kinds_of_targets() -> None:
         prefix="in/",
         suffix=".jpg",
     )
-    assert (topic.id, topic.arn, topic.prefix, topic.suffix) == ("t", "arn:aws:sns:::t", "", "")
-    assert (function.id, function.arn) == ("f", "arn:aws:lambda:::f")
+    assert topic.id == "t"
+    assert topic.arn == "arn:aws:sns:::t"
+    assert topic.prefix == ""
+    assert topic.suffix == ""
+    assert function.id == "f"
+    assert function.arn == "arn:aws:lambda:::f"
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,8 @@ async def test_message_is_the_body_of_a_post(consumer):
     await webhook.deliver(MESSAGE)
     await webhook.close()
     ((path, headers, body),) = consumer.requests
-    assert (path, body) == ("/events?key=x", MESSAGE.body)
+    assert path == "/events?key=x"
+    assert body == MESSAGE.body
     assert headers["content-type"] == "application/json"
     assert headers["authorization"] == "Bearer sesam"
 
@@ -193,7 +194,8 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
             webhook = Webhook(WebhookSettings(**options, proxy=setting))
             await webhook.deliver(MESSAGE)
             await webhook.close()
-            assert (len(consumer.requests), len(proxy.requests)) == (proxied + 1, proxied)
+            assert len(consumer.requests) == proxied + 1
+            assert len(proxy.requests) == proxied
         wrong = SecretUrl(proxy.url.replace("@", "wrong@"))
         failure = await failure_of(WebhookSettings(**options, proxy=wrong))
     assert failure == f"the proxy http://{proxy.address} rejected the user name or password (HTTP 407)"

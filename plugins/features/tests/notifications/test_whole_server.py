@@ -74,7 +74,9 @@ def test_dead_target_delays_only_itself_and_the_commands_show_it(server, consume
     wait_for(lambda: "Connection refused" in events(server, "status").stdout)
     shown = events(server, "status", "--json").stdout
     jobs, dead = json.loads(shown)["targets"]
-    assert (jobs["delivered"], jobs["answer"], jobs["failing_since"]) == (10, "accepted", None)
+    assert jobs["delivered"] == 10
+    assert jobs["answer"] == "accepted"
+    assert jobs["failing_since"] is None
     assert dead["delivered"] == 0
     assert dead["waiting_events"] >= 10
     assert dead["failing_since"] is not None
@@ -99,13 +101,15 @@ def test_message_contains_no_header_of_the_request(server, consumer):
 @pytest.mark.full
 def test_test_command_delivers_one_event_or_says_why_not(server, consumer):
     done = events(server, "test", "jobs")
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert done.stdout.startswith("jobs: accepted the test event after ")
     ((_, _, body),) = consumer.requests
     assert json.loads(body)["Event"] == "s3:TestEvent"
 
     done = events(server, "test", "dead")
-    assert (done.returncode, done.stdout) == (1, "")
+    assert done.returncode == 1
+    assert done.stdout == ""
     assert done.stderr == "bleepstore: dead: did not accept the test event: Connection refused\n"
 
     done = events(server, "test", "jbos")
@@ -120,7 +124,8 @@ def test_test_command_uses_the_connection_of_the_events(server, consumer):
     client.put_object(Bucket="photos", Key="jobs")
     wait_for(lambda: json.loads(events(server, "status", "--json").stdout)["targets"][0]["delivered"])
     assert events(server, "test", "jobs").returncode == 0
-    assert (len(consumer.requests), consumer.connections) == (2, 1)
+    assert len(consumer.requests) == 2
+    assert consumer.connections == 1
 
 
 @pytest.mark.full

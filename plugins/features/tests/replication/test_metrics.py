@@ -79,4 +79,5 @@ async def test_old_count_is_dropped_while_the_metadata_is_unavailable():
 async def test_number_of_rules_is_limited(monkeypatch):
     monkeypatch.setattr(metrics, "MAX_RULES", 2)
     engine = SlowEngine(buckets=5)
-    assert (await engine.pending(), engine.reads) == ([1, 2], 2)
+    assert await engine.pending() == [1, 2]
+    assert engine.reads == 2

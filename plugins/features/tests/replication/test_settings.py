@@ -23,7 +23,8 @@ def test_target_without_endpoint_is_aws_and_its_secret_is_not_shown(tmp_path):
         tmp_path, f"replication: {{targets: {{cloud: {{region: eu-west-1, ca_file: ca.pem, {KEYS}}}}}}}"
     )
     target = section.targets["cloud"]
-    assert (target.url, target.ca_file) == ("https://s3.eu-west-1.amazonaws.com", tmp_path / "ca.pem")
+    assert target.url == "https://s3.eu-west-1.amazonaws.com"
+    assert target.ca_file == tmp_path / "ca.pem"
     assert target.secret_key.reveal() == "hidden-secret"
     assert "hidden-secret" not in f"{section!r} {plain(section)}"
 

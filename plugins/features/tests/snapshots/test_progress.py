@@ -25,7 +25,8 @@ def test_terminal_shows_each_state_until_the_copy_is_ready(capsys, monkeypatch):
     assert progress.wait_until_ready(server, state(500, 1500), "snapshot") == state(2000, 0)
     first, second, cleared = capsys.readouterr().err.replace("\x1b[K", "").split("\r")[1:]
     assert first.endswith(" 25%  500 of at most 2,000 objects")
-    assert (" 75%  1,500 of" in second, cleared) == (True, "")
+    assert " 75%  1,500 of" in second
+    assert cleared == ""
 
 
 def test_failed_poll_says_that_the_server_continues():

@@ -151,9 +151,11 @@ async def test_folder_is_listed_as_it_was(client: Client) -> None:
     await client.s3("DELETE", "/lake/cats/tabby")
     path = f"{PREFIX}/buckets/lake/at"
     listed = (await client.send("GET", path, time=time, delimiter="/")).json()
-    assert (listed["prefixes"], listed["after"]) == (["cats/"], None)
+    assert listed["prefixes"] == ["cats/"]
+    assert listed["after"] is None
     (one,) = listed["objects"]
-    assert (one["key"], one["bytes"]) == ("one", 5)
+    assert one["key"] == "one"
+    assert one["bytes"] == 5
     assert await client.s3("GET", "/lake/one", versionId=one["version"]) == "first"
 
 
@@ -164,7 +166,8 @@ async def test_caller_without_rights_for_a_change_through_s3_does_not_get_it_by_
     await client.s3("PUT", "/lake/may", "x")
     await client.s3("PUT", "/lake/must-not", "x")
     refused = await client.undo(before, keys=OTHER)
-    assert (refused.status_code, refused.json()["code"]) == (403, "AccessDenied")
+    assert refused.status_code == 403
+    assert refused.json()["code"] == "AccessDenied"
 
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucketVersions"}
     statements = [{**statement, "Resource": "arn:aws:s3:::lake"}]
@@ -172,7 +175,9 @@ async def test_caller_without_rights_for_a_change_through_s3_does_not_get_it_by_
     policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
     await client.s3("PUT", "/lake", policy, policy="")
     done = (await client.undo(before, keys=OTHER)).json()
-    assert (done["deleted"], done["restored"], done["denied"]) == (1, 0, 2)
+    assert done["deleted"] == 1
+    assert done["restored"] == 0
+    assert done["denied"] == 2
     assert (await client.send("GET", "/lake/may")).status_code == 404
     assert await client.s3("GET", "/lake/must-not") == "x"
 
@@ -189,7 +194,8 @@ async def test_public_object_does_not_return_if_the_bucket_blocks_public_acls(cl
     block = f"<PublicAccessBlockConfiguration>{block}</PublicAccessBlockConfiguration>"
     await client.s3("PUT", "/lake", block, publicAccessBlock="")
     done = (await client.undo(before)).json()
-    assert (done["restored"], done["denied"]) == (1, 1)
+    assert done["restored"] == 1
+    assert done["denied"] == 1
     assert (await client.http.get("http://localhost:9000/lake/public")).status_code == 403
 
 
@@ -205,7 +211,8 @@ async def test_undo_of_annotated_object_needs_the_rights_for_annotations(client:
     statement = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": "arn:aws:s3:::lake/*"}
     await client.s3("PUT", "/lake", json.dumps({"Statement": [statement]}), policy="")
     done = (await client.undo(before)).json()
-    assert (done["restored"], done["denied"]) == (1, 1)
+    assert done["restored"] == 1
+    assert done["denied"] == 1
     assert (await client.send("GET", "/lake/annotated")).status_code == 404
 
     await client.s3("DELETE", "/lake", policy="")
@@ -223,7 +230,8 @@ async def test_quota_that_does_not_suffice_is_reported_and_nothing_changes(clien
     await client.s3("PUT", f"{PREFIX}/buckets/lake/quota", quota)
     assert (await client.undo(before, dry_run=True)).json()["missing_objects"] == 1
     refused = await client.undo(before)
-    assert (refused.status_code, refused.json()["code"]) == (403, "QuotaExceeded")
+    assert refused.status_code == 403
+    assert refused.json()["code"] == "QuotaExceeded"
     assert "by 1 object. Nothing was changed" in refused.json()["message"]
     assert "<Key>" not in await client.s3("GET", "/lake")
 
@@ -242,7 +250,8 @@ async def test_invalid_undo_is_refused_with_the_reason(client: Client) -> None:
         (await client.undo(now, bucket="none"), 404, "bucket does not exist"),
         (await client.undo(now, bucket="plain"), 409, "Versioning is not enabled for plain"),
     ):
-        assert (reply.status_code, message in reply.json()["message"]) == (status, True), reply.text
+        assert reply.status_code == status, reply.text
+        assert message in reply.json()["message"], reply.text
 
 
 async def changed_since_snapshot(client: Client, bucket: str = "plain") -> None:
@@ -263,7 +272,9 @@ async def test_restore_without_versioning_takes_a_snapshot_only_if_it_changes_ob
     assert done == {**planned, "kept_as": done["kept_as"]}
     assert await client.s3("GET", "/plain/a") == "old"
     again = (await client.restore()).json()
-    assert (again["restored"], again["deleted"], again["kept_as"]) == (0, 0, None)
+    assert again["restored"] == 0
+    assert again["deleted"] == 0
+    assert again["kept_as"] is None
     assert await client.snapshots() == ["monday", done["kept_as"]]
     await client.restore(done["kept_as"])
     assert [await client.s3("GET", f"/plain/{key}") for key in "ab"] == ["new", "new"]
@@ -273,7 +284,9 @@ async def test_restore_with_versioning_takes_no_snapshot_and_is_undone_by_its_ti
     await changed_since_snapshot(client, "lake")
     next_moment()
     done = (await client.restore(bucket="lake")).json()
-    assert (done["restored"], done["deleted"], await client.snapshots("lake")) == (1, 1, ["monday"])
+    assert done["restored"] == 1
+    assert done["deleted"] == 1
+    assert await client.snapshots("lake") == ["monday"]
     await client.undo(done["before"])
     assert [await client.s3("GET", f"/lake/{key}") for key in "ab"] == ["new", "new"]
 
@@ -295,14 +308,18 @@ async def test_restore_needs_the_rights_for_snapshots_in_addition_to_those_of_s3
     await allow("s3:*")
     for name in ("monday", "unknown"):
         refused = await client.restore(name, keys=anna, dry_run=True)
-        assert (refused.status_code, "bleepstore:ReadSnapshot" in refused.json()["message"]) == (403, True)
+        assert refused.status_code == 403
+        assert "bleepstore:ReadSnapshot" in refused.json()["message"]
     await allow("s3:*", "bleepstore:ReadSnapshot")
     assert (await client.restore(keys=anna, dry_run=True)).json()["deleted"] == 1
     refused = await client.restore(keys=anna)
-    assert (refused.status_code, "bleepstore:CreateSnapshot" in refused.json()["message"]) == (403, True)
+    assert refused.status_code == 403
+    assert "bleepstore:CreateSnapshot" in refused.json()["message"]
     await allow("s3:ListBucket", "s3:DeleteObject", "bleepstore:ReadSnapshot", "bleepstore:CreateSnapshot")
     done = (await client.restore(keys=anna)).json()
-    assert (done["deleted"], done["denied"], await client.s3("GET", "/plain/a")) == (1, 1, "new")
+    assert done["deleted"] == 1
+    assert done["denied"] == 1
+    assert await client.s3("GET", "/plain/a") == "new"
     await allow("s3:ListBucket", "s3:Put*", "s3:GetObjectAcl", "bleepstore:*Snapshot")
     assert (await client.restore("public", keys=anna)).json()["denied"] == 1  # the ACL grants no read
 
@@ -320,8 +337,10 @@ async def test_restore_leaves_no_snapshot_if_the_quota_of_the_account_is_too_sma
     content = json.dumps({"max_bytes": None, "max_objects": 4})
     await client.s3("PUT", f"{PREFIX}/accounts/admin/quota", content)
     refused = (await client.restore()).json()
-    assert (refused["code"], message in refused["message"]) == ("QuotaExceeded", True), refused
-    assert (await client.snapshots(), await client.s3("GET", "/plain/a")) == (["monday"], "new")
+    assert refused["code"] == "QuotaExceeded", refused
+    assert message in refused["message"], refused
+    assert await client.snapshots() == ["monday"]
+    assert await client.s3("GET", "/plain/a") == "new"
 
 
 async def test_invalid_restore_is_refused_with_the_reason(client: Client) -> None:
@@ -335,7 +354,8 @@ async def test_invalid_restore_is_refused_with_the_reason(client: Client) -> Non
         (await client.restore(prefix=None), 400, "InvalidArgument"),
         (await client.restore(keys=OTHER), 403, "AccessDenied"),
     ):
-        assert (reply.status_code, reply.json()["code"]) == (status, code), reply.text
+        assert reply.status_code == status, reply.text
+        assert reply.json()["code"] == code, reply.text
     assert await client.s3("GET", "/plain/b") == "new"
 
 
@@ -345,7 +365,8 @@ async def test_restore_needs_versioning_if_the_feature_snapshots_is_disabled(tmp
     async with serving(tmp_path, "snapshots") as client:
         assert (await client.restore(dry_run=True)).json()["restored"] == 1
         refused = await client.restore()
-        assert (refused.status_code, "or enable versioning" in refused.json()["message"]) == (501, True)
+        assert refused.status_code == 501
+        assert "or enable versioning" in refused.json()["message"]
         await client.s3("PUT", "/plain", ENABLED, versioning="")
         assert (await client.restore()).json()["restored"] == 1
 
@@ -357,8 +378,10 @@ async def test_restore_is_refused_if_it_would_delete_an_older_null_version(clien
     await client.s3("PUT", "/plain", ENABLED.replace("Enabled", "Suspended"), versioning="")
     for dry_run in (True, False):
         refused = await client.restore(dry_run=dry_run)
-        assert (refused.status_code, "Enable versioning" in refused.json()["message"]) == (409, True)
-    assert (await client.snapshots(), await client.s3("GET", "/plain/a")) == (["monday"], "new")
+        assert refused.status_code == 409
+        assert "Enable versioning" in refused.json()["message"]
+    assert await client.snapshots() == ["monday"]
+    assert await client.s3("GET", "/plain/a") == "new"
     await client.s3("PUT", "/plain", ENABLED, versioning="")
     assert (await client.restore()).json()["deleted"] == 1
     assert await client.s3("GET", "/plain/b", versionId="null") == "new"
@@ -378,7 +401,9 @@ async def test_restore_reports_its_snapshot_and_counts_if_the_metadata_store_fai
     await changed_since_snapshot(client)
     monkeypatch.setattr(SnapshotUndo, "_change", fail_for_b)
     done = (await client.restore()).json()
-    assert (done["restored"], done["deleted"], "metadata store" in done["stopped"]) == (1, 0, True)
+    assert done["restored"] == 1
+    assert done["deleted"] == 0
+    assert "metadata store" in done["stopped"]
     assert await client.snapshots() == ["monday", done["kept_as"]]
 
 
@@ -397,9 +422,13 @@ async def test_restore_changes_objects_of_another_account_only_if_it_can_be_undo
         await client.send("PUT", f"/plain/{key}", "new", Credentials("third", "third-secret"))
     for dry_run in (True, False):
         done = (await client.restore(keys=OTHER, dry_run=dry_run)).json()
-        assert (done["denied"], done["restored"], done["deleted"]) == (2, 0, 0)
+        assert done["denied"] == 2
+        assert done["restored"] == 0
+        assert done["deleted"] == 0
     rule = "<Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule>"
     await client.s3("PUT", "/plain", f"<OwnershipControls>{rule}</OwnershipControls>", ownershipControls="")
     done = (await client.restore(keys=OTHER)).json()
-    assert (done["denied"], done["restored"], done["deleted"]) == (0, 1, 1)
+    assert done["denied"] == 0
+    assert done["restored"] == 1
+    assert done["deleted"] == 1
     assert (await client.restore(done["kept_as"], keys=OTHER)).json()["restored"] == 2

@@ -73,7 +73,8 @@ def test_printed_times_and_durations_are_accepted(now):
 )
 def test_unclear_goal_is_refused_before_connecting(run, words, message):
     code, _, err = run("undo", *words.split(), "--endpoint", "http://127.0.0.1:0")
-    assert (code, message in err) == (2, True), err
+    assert code == 2, err
+    assert message in err, err
 
 
 @pytest.mark.parametrize(
@@ -126,11 +127,14 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
         s3.put_object(Bucket="photos", Key="cats/000", Body=b"dog")
         command = ("undo", "photos", "--endpoint", server.endpoint, "--to", moment.isoformat())
         code, out, _ = run(*command, "--dry-run")
-        assert (code, "151  to restore (5.0 MiB)" in out, format_time(moment) in out) == (0, True, True)
+        assert code == 0
+        assert "151  to restore (5.0 MiB)" in out
+        assert format_time(moment) in out
         assert listing(s3).keys() == {"cats/000"}
 
         code, out, _ = run(*command, "--json")
-        assert (code, json.loads(out)["restored"]) == (0, 151)
+        assert code == 0
+        assert json.loads(out)["restored"] == 151
         assert listing(s3) == before
         assert s3.get_object(Bucket="photos", Key="cats/000")["Metadata"] == {"n": "0"}
         assert s3.head_object(Bucket="photos", Key="cats/film", PartNumber=2)["ContentLength"] == 1
@@ -138,7 +142,8 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
 
         s3.create_bucket(Bucket="plain")
         code, _, err = run("undo", "plain", "--endpoint", server.endpoint, "--to", "0s")
-        assert (code, "Versioning is not enabled for plain" in err) == (2, True)
+        assert code == 2
+        assert "Versioning is not enabled for plain" in err
 
 
 def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
@@ -153,17 +158,20 @@ def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
         command = ("undo", "s3://photos/cats/", "--endpoint", server.endpoint, "--snapshot")
 
         code, out, _ = run(*command, "monday", "--dry-run")
-        assert (code, out) == (0, "photos/cats/ in the snapshot monday:\n1  to restore (3 B)\n")
+        assert code == 0
+        assert out == "photos/cats/ in the snapshot monday:\n1  to restore (3 B)\n"
         for words in (["s3://photos@monday/cats/"], ["photos@monday", "--prefix", "cats/", "--s", "monday"]):
             assert run("undo", *words, "--dry-run", "--endpoint", server.endpoint)[:2] == (0, out)
         code, out, _ = run(*command, "monday")
-        assert (code, server._request("GET", "photos/cats/a")) == (0, "old")
+        assert code == 0
+        assert server._request("GET", "photos/cats/a") == "old"
         kept = out.partition("to undo this, use --snapshot ")[2].strip()
         assert json.loads(run(*command, kept, "--json")[1])["restored"] == 1
         assert [server._request("GET", f"photos/{key}") for key in ("cats/a", "dogs/b")] == ["new", "new"]
 
         code, _, err = run(*command, "tuesday")
-        assert (code, "photos has no snapshot 'tuesday'" in err) == (2, True)
+        assert code == 2
+        assert "photos has no snapshot 'tuesday'" in err
 
 
 def test_undo_at_a_listed_time_exits_with_1_if_objects_are_denied(run, monkeypatch):
@@ -189,8 +197,11 @@ def test_undo_at_a_listed_time_exits_with_1_if_objects_are_denied(run, monkeypat
             patch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", reader["secret_key"])
             assert run(*command, "--dry-run")[0] == 0
             code, out, err = run(*command, "--json")
-        assert (code, json.loads(out)["denied"], "could not change 1 object" in err) == (1, 1, True)
-        assert (run(*command)[0], server._request("GET", "photos/cat")) == (0, "old")
+        assert code == 1
+        assert json.loads(out)["denied"] == 1
+        assert "could not change 1 object" in err
+        assert run(*command)[0] == 0
+        assert server._request("GET", "photos/cat") == "old"
 
 
 def listing(s3) -> dict[str, tuple[str, int]]:

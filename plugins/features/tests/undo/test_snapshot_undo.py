@@ -263,7 +263,8 @@ async def test_full_bucket_is_restored_because_changes_that_free_space_come_firs
     await scene.put("y", "z", size=5000)
     await scene.set_quota(objects=2, size=needed - 1)
     _, planned, _ = await scene.begin(monday)
-    assert (planned.missing_objects, planned.missing_bytes) == (1, 1)
+    assert planned.missing_objects == 1
+    assert planned.missing_bytes == 1
     await scene.set_quota(objects=3, size=needed)
     assert await scene.undo(monday) == Changes(restored=3, deleted=1, bytes=10_010)
 
@@ -293,7 +294,8 @@ async def test_second_snapshot_of_an_undo_in_one_second_gets_another_name(scene,
     scene.services = replace(services, clock=lambda: now)
     first, second = [(await scene.begin(monday))[2].origin for _ in range(2)]
     assert first.name.startswith("before-undo-")
-    assert (second.name, second.label) == (second.version, first.name)
+    assert second.name == second.version
+    assert second.label == first.name
 
 
 async def test_deletion_is_refused_if_the_named_snapshot_is_of_another_bucket(scene, store):

@@ -159,7 +159,9 @@ async def test_restored_version_has_the_bytes_properties_and_parts_of_the_old_on
 
     await run(undo(time))
     restored = await store.object(bucket, "parts")
-    assert (restored.etag, restored.size, restored.parts) == (old.etag, old.size, 3)
+    assert restored.etag == old.etag
+    assert restored.size == old.size
+    assert restored.parts == 3
     assert restored.properties == before.properties
     assert restored.properties.tags == b"set=later"
     assert restored.modified > time
@@ -186,7 +188,9 @@ async def test_key_written_after_the_undo_began_keeps_its_new_version(store, buc
     await store.put(bucket, "c")
     await store.delete(bucket, "c")
     await one.run()
-    assert (one.done.restored, one.done.deleted, one.done.newer) == (1, 1, 2)
+    assert one.done.restored == 1
+    assert one.done.deleted == 1
+    assert one.done.newer == 2
     now = await contents()
     assert now["a"] == written.etag
     assert now.keys() == {"a", "b", "d"}
@@ -213,7 +217,9 @@ async def test_write_between_read_and_command_wins(store, services, bucket, undo
 
     monkeypatch.setattr(one, "_change", late)
     await one.run()
-    assert (one.done.newer, one.done.restored, one.done.deleted) == (3, 0, 0)
+    assert one.done.newer == 3
+    assert one.done.restored == 0
+    assert one.done.deleted == 0
     assert await contents() == etags
 
 
@@ -266,7 +272,8 @@ async def test_quota_is_compared_before_anything_changes(store, bucket, undo):
     await store.apply(SetQuota, bucket=bucket.id, max_objects=3, max_bytes=10_000)
     used = await store.engine.usage(OWNER, bucket.id)
     planned = await undo(time).plan()
-    assert (planned.missing_objects, planned.restored) == (1, 2)
+    assert planned.missing_objects == 1
+    assert planned.restored == 2
     await store.apply(SetQuota, bucket=bucket.id, max_bytes=used.counted_bytes + 2000)
     missing = (await undo(time).plan()).missing_bytes
     assert missing > 0

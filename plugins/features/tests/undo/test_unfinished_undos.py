@@ -65,7 +65,8 @@ async def test_later_runs_name_and_use_the_snapshot_of_the_first(
     with failing_at("a/2"):
         stopped = [(await client.restore(prefix=first)).json() for _ in range(2)]
     done = (await client.restore(prefix=second)).json()
-    assert (await contents(client), done["between_runs"]) == (["old"] * 3, None)
+    assert await contents(client) == ["old"] * 3
+    assert done["between_runs"] is None
     assert {reply["kept_as"] for reply in (*stopped, done)} == {*(await client.snapshots())[1:]}
     await client.restore(done["kept_as"])
     assert await contents(client) == ["new"] * 3
@@ -78,7 +79,8 @@ async def test_writes_between_the_runs_are_kept_in_a_second_snapshot(client: Cli
         first = (await client.restore()).json()
     await write(client, "plain", "between", ("b/1",))
     done = (await client.restore()).json()
-    assert (await contents(client), done["kept_as"]) == (["old"] * 3, first["kept_as"])
+    assert await contents(client) == ["old"] * 3
+    assert done["kept_as"] == first["kept_as"]
     await client.restore(done["between_runs"])
     assert await contents(client) == ["old", "new", "between"]
 
@@ -95,7 +97,8 @@ async def test_run_that_continues_no_other_takes_its_own_snapshot(client: Client
         await client.s3("DELETE", f"{PREFIX}/buckets/plain/snapshots/{kept}")
     done = (await client.restore(prefix="b/" if step == "other prefix" else "a/")).json()
     taken = (await client.send("GET", f"{PREFIX}/buckets/plain/snapshots/{done['kept_as']}")).json()
-    assert (taken["version"] != version, done["between_runs"]) == (True, None)
+    assert taken["version"] != version
+    assert done["between_runs"] is None
     if step == "other prefix":
         assert (await client.restore(prefix="a/")).json()["kept_as"] == kept
 

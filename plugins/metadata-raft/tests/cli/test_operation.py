@@ -76,7 +76,8 @@ def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path
     scrub = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, check=False)
     assert scrub.returncode == 0, scrub.stdout + scrub.stderr
     code, text = cluster(nodes[1], "export", str(single.directory / "data"))
-    assert (code, "a store already exists" in text) == (2, True), text
+    assert code == 2, text
+    assert "a store already exists" in text, text
 
 
 def interrupt_export(node: Node, directory: Path) -> None:
@@ -102,7 +103,8 @@ def test_export_keeps_a_store_that_was_used_after_an_interruption(nodes: list[No
     (tmp_path / "tree/notes/today").write_text("new")
     assert main(["import", str(tmp_path / "data"), str(tmp_path / "tree")]) == 0
     code, text = cluster(nodes[1], "export", str(tmp_path / "data"))
-    assert (code, "a store already exists" in text) == (2, True), text
+    assert code == 2, text
+    assert "a store already exists" in text, text
 
 
 @pytest.mark.system
@@ -112,7 +114,8 @@ def test_export_keeps_a_folder_of_the_user_named_incoming(nodes: list[Node], tmp
     letter.write_text("letter")
     code, text = cluster(nodes[1], "export", str(tmp_path))
     assert letter.read_text() == "letter"
-    assert (code, str(letter) in text) == (2, True), text
+    assert code == 2, text
+    assert str(letter) in text, text
 
 
 def blobs(nodes: list[Node]) -> dict[str, list[Path]]:
@@ -167,30 +170,37 @@ def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     first, second, third = nodes
     wait_for(lambda: cluster(first, "status")[0] == 0, "cluster in service")
     code, text = cluster(first, "remove", "nobody")
-    assert (code, "nobody: is not a member" in text) == (2, True), text
+    assert code == 2, text
+    assert "nobody: is not a member" in text, text
     names = {
         node["address"]: node["id"] for node in json.loads(cluster(first, "status", "--json")[1])["nodes"]
     }
     assert len(names) == 3
     (name,) = (name for address, name in names.items() if address == third.settings["cluster"]["bind_addr"])
     code, text = cluster(first, "remove", name)
-    assert (code, "stop it first" in text) == (2, True), text
+    assert code == 2, text
+    assert "stop it first" in text, text
     third.kill()
     code, text = cluster(second, "status")
-    assert (code, "does not answer" in text) == (1, True), text
+    assert code == 1, text
+    assert "does not answer" in text, text
     assert cluster(second, "remove", name) == (0, f"{name}: removed\n{cluster_client.NO_SPARE}\n")
     wait_for(lambda: cluster(first, "status")[0] == 0, "cluster of two nodes")
     text = cluster(first, "status")[1]
-    assert (name in text, cluster_client.NO_SPARE in text) == (False, True), text
+    assert name not in text, text
+    assert cluster_client.NO_SPARE in text, text
     for _ in range(2):  # a service manager restarts it
         assert "it was removed from the cluster; run `bleepstore cluster join " in failed_start(third)
     code, text = cluster(third, "join", str(third.directory / "data"))
     serve = f"bleepstore serve {third.directory / 'data'} --config "
-    assert (code, text.startswith(f"{name}: can join; "), serve in text) == (0, True, True), text
+    assert code == 0, text
+    assert text.startswith(f"{name}: can join; "), text
+    assert serve in text, text
     third.start()
     wait_for(lambda: are_whole(nodes), "removed node as a member again")
     text = cluster(first, "status")[1]
-    assert (name in text, cluster_client.NO_SPARE in text) == (True, False), text
+    assert name in text, text
+    assert cluster_client.NO_SPARE not in text, text
     assert read_all(third) == BODIES
 
 

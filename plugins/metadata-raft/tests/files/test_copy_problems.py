@@ -172,7 +172,8 @@ async def test_last_copies_are_those_that_no_other_answering_node_has(cluster, s
     await cluster["b"].kill()
     search = CopySearch(cluster["a"].files)
     expected = sum(cluster.having(blob) == {"b", "c"} for blob in blobs)
-    assert (await search.last_copies(store.engine, "c"), search.silent) == (expected, {"b"})
+    assert await search.last_copies(store.engine, "c") == expected
+    assert search.silent == {"b"}
 
 
 def test_time_left_follows_from_the_speed_so_far():

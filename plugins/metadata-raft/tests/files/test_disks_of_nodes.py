@@ -63,7 +63,8 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     assert not cluster["a"].names()
     away.rename(disk)
     await rounds.wait_for_problems()
-    assert (cluster["a"].names(), names_in(disk)) == (set(), names)
+    assert cluster["a"].names() == set()
+    assert names_in(disk) == names
 
 
 async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, store, monkeypatch):
@@ -85,7 +86,9 @@ async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, s
         monkeypatch.setattr(node.files, "missing_disks", return_and_look)
 
     await (repair := Repair(node.files, store.engine)).round(after_the_count)
-    assert (repair.fetched, repair.count.missing, repair.count.kept) == (0, 0, len(names_in(disk)))
+    assert repair.fetched == 0
+    assert repair.count.missing == 0
+    assert repair.count.kept == len(names_in(disk))
     assert not node.names()
 
 
@@ -121,7 +124,9 @@ async def test_node_with_a_missing_disk_deletes_its_surplus_copies(cluster, fill
     add_disk(cluster[third].root, disk)
     disk.rename(disk.with_name("away"))
     await (repair := Repair(cluster[third].files, store.engine)).round()
-    assert (repair.deleted, repair.count.surplus, cluster[third].names()) == (1, 0, set())
+    assert repair.deleted == 1
+    assert repair.count.surplus == 0
+    assert cluster[third].names() == set()
 
 
 @pytest.mark.parametrize("drained", [0, 1], ids=["root_dir", "second disk"])
@@ -152,6 +157,9 @@ async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_unknown(cluste
     watching = asyncio.create_task(watch_samples())
     while not moving.done():
         await repair.round()
-        assert (repair.fetched, repair.failed, repair.count.kept) == (0, 0, len(names))
+        assert repair.fetched == 0
+        assert repair.failed == 0
+        assert repair.count.kept == len(names)
     await asyncio.gather(moving, watching)
-    assert (names_in(source), names_in(target)) == (set(), names)
+    assert names_in(source) == set()
+    assert names_in(target) == names

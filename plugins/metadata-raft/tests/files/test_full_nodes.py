@@ -114,7 +114,8 @@ async def test_write_continues_elsewhere_if_the_disk_refuses_it(cluster, put, re
 
     monkeypatch.setattr(LocalStaged, step, refuse)
     blob = await put(cluster["a"], data := random_bytes(MIB), pieces=4)
-    assert (cluster.having(blob), cluster["a"].names()) == ({"b", "c"}, set())
+    assert cluster.having(blob) == {"b", "c"}
+    assert cluster["a"].names() == set()
     assert await read(cluster["a"], blob) == data
 
 
@@ -184,7 +185,8 @@ def test_mark_of_a_running_write_never_seems_dead(tmp_path, monkeypatch):
     monkeypatch.setattr(fcntl, "flock", look_before_locking)
     for _ in range(2):
         writing.enter(NAMES[0])
-    assert (cleaning.all(), cleaning.dead()) == ({NAMES[0]}, set())
+    assert cleaning.all() == {NAMES[0]}
+    assert cleaning.dead() == set()
     writing.close()
 
 
@@ -212,7 +214,8 @@ async def test_substitute_asks_again_if_a_better_one_was_in_its_own_round(cluste
         await cluster["a"].files.copies.send(blob, worse.membership.me)
         better.files.being_deleted.add(name)
         await (repair := Repair(worse.files, store.engine)).round()
-        assert (repair.count.surplus, len(cluster.having(blob))) == (1, 3)
+        assert repair.count.surplus == 1
+        assert len(cluster.having(blob)) == 3
         better.files.being_deleted.clear()
         await repair.round()
     assert cluster.having(blob) == {"a", better.id}

@@ -133,7 +133,8 @@ async def test_only_the_first_live_holder_sends(cluster, store, write):
     dead, first, second = cluster["a"].files.copies.placement.holders(blob.name)
     await kill(cluster, dead)
     waiting = await run_pass(cluster[second], store, dead)
-    assert (waiting.created, waiting.other_senders) == (0, {first})
+    assert waiting.created == 0
+    assert waiting.other_senders == {first}
     assert (await run_pass(cluster[first], store, dead)).created == 1
 
 
@@ -158,7 +159,8 @@ async def test_receiver_that_crashes_during_a_pass_keeps_its_place(cluster, stor
 
     receiver.routes[request_before] = crash
     work = await run_pass(cluster["a"], store, "b")
-    assert (work.created, work.obstacles.awaited) == (0, {receiver.id})
+    assert work.created == 0
+    assert work.obstacles.awaited == {receiver.id}
 
 
 async def test_copies_in_one_zone_get_a_substitute_in_another(cluster, store, write):
@@ -178,7 +180,9 @@ async def test_restart_of_a_substitute_causes_no_copies(cluster, store, write):
     (substitute,) = cluster.having(blob) - set("ab")
     await kill(cluster, "b" + substitute)
     work = await run_pass(cluster["a"], store, "b")
-    assert (work.created, work.left, work.obstacles.awaited) == (0, 1, {substitute})
+    assert work.created == 0
+    assert work.left == 1
+    assert work.obstacles.awaited == {substitute}
 
 
 async def test_full_holder_replaces_its_dead_substitute(cluster, store, write):

@@ -285,7 +285,8 @@ async def test_blob_deleted_after_the_scan_is_neither_fetched_nor_lost(
     work = Repair(cluster["a"].files, store.engine)
     await work.round(lambda: monkeypatch.setattr(store.engine, "blobs", scan_and_delete))
     assert "a" not in cluster.having(blob)
-    assert (work.failed, work.count.missing) == (0, 0)
+    assert work.failed == 0
+    assert work.count.missing == 0
 
 
 async def test_file_stays_if_the_scan_misses_its_moving_reference(cluster, store, fill, monkeypatch):

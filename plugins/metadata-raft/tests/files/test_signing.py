@@ -156,7 +156,8 @@ async def test_only_members_are_answered(cluster, put, caplog):
             headers(at="1.0-x"),
         ):
             reply = await client.get(path, headers=wrong)
-            assert (reply.status_code, reply.content) == (403, b"")
+            assert reply.status_code == 403
+            assert reply.content == b""
     assert "(from 127.0.0.1)" in caplog.text
     assert "192.0.2.7" not in caplog.text
 

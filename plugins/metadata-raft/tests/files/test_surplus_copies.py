@@ -96,7 +96,8 @@ async def test_copy_is_deleted_only_if_two_better_nodes_keep_theirs(cluster, sta
     with full(cluster, [node.id for node, state in nodes.items() if state == "full"]):
         result = await delete_surplus(deciding)
     assert cluster.having(BLOB) == expected
-    assert (result.deleted, result.substitutes) == (outcome == "deleted", outcome == "substitute")
+    assert result.deleted == (outcome == "deleted")
+    assert result.substitutes == (outcome == "substitute")
 
 
 async def test_node_promises_nothing_while_it_decides(cluster):

@@ -143,7 +143,8 @@ def test_wrong_option_is_one_line_and_exit_code_2(monkeypatch, capsys, options, 
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "b")
     assert main(["conformance", *options]) == 2
     out, err = capsys.readouterr()
-    assert (out, err.count("\n")) == ("", 1)
+    assert out == ""
+    assert err.count("\n") == 1
     assert said in err
 
 
@@ -154,14 +155,16 @@ def test_server_that_does_not_answer_is_one_line_and_exit_code_2(monkeypatch, ca
     with closed_port() as port:
         assert main(["conformance", "--endpoint", f"http://127.0.0.1:{port}"]) == 2
     out, err = capsys.readouterr()
-    assert (out, err.count("\n")) == ("", 1)
+    assert out == ""
+    assert err.count("\n") == 1
     assert f"http://127.0.0.1:{port} does not answer" in err
 
 
 @pytest.mark.parametrize("expression", ["nothing_is_called_so", "not (closed"])
 def test_an_expression_that_chooses_nothing_is_exit_code_2(conformance, stub, expression) -> None:
     done, report = conformance("--endpoint", stub(missing_all_but_a_list), "-k", expression)
-    assert (done.returncode, report) == (2, None)
+    assert done.returncode == 2
+    assert report is None
     assert expression in done.stderr
 
 
@@ -169,7 +172,8 @@ def test_not_implemented_operations_are_skipped_with_their_reason(conformance, s
     done, report = conformance(
         "--endpoint", stub(missing_all_but_a_list), "-k", "unconfigured and not missing_bucket"
     )
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert report.total() == {SKIPPED: len(report.results)}
     assert {result.reason for result in report.results} == {"CreateBucket is not implemented"}
     assert f"{len(report.results)}  CreateBucket is not implemented (unconfigured)" in done.stdout
@@ -250,7 +254,8 @@ def test_a_bucket_that_was_made_with_an_error_is_removed(conformance, stub) -> N
         return 200, b"<ListBucketResult/>"
 
     done, report = conformance("--endpoint", stub(answer), "-k", "unknown_canned_acl")
-    assert (done.returncode, made) == (1, []), done.stdout
+    assert done.returncode == 1, done.stdout
+    assert made == [], done.stdout
     assert report.left_behind == {}
 
 

@@ -64,7 +64,8 @@ async def test_a_wrong_span_is_named_and_not_printed(kind, length, said):
 async def test_hypothesis_prints_no_megabytes():
     large: Any = Kit.large
     _, data = await large.__wrapped__(Kit(), await started())
-    assert (len(data), repr(data)) == (SIZE, f"<{SIZE} bytes>")
+    assert len(data) == SIZE
+    assert repr(data) == f"<{SIZE} bytes>"
 
 
 async def test_blobs_that_come_back_are_found():

@@ -57,7 +57,8 @@ def test_each_outermost_use_begins_empty_on_the_same_server(s3):
     assert decorated("second") == (["second"], server.endpoint)
     started = mock_s3()
     assert started.start() is server
-    assert (started.requests(), names(s3)) == ([], [])
+    assert started.requests() == []
+    assert names(s3) == []
     started.stop()
     assert VARIABLE not in os.environ
 
@@ -83,7 +84,8 @@ def test_wrappers_keep_the_kind_and_signature_of_functions(s3):
     assert inspect.iscoroutinefunction(coroutine)
     assert inspect.isgeneratorfunction(generator)
     assert inspect.isasyncgenfunction(async_generator)
-    assert (coroutine.__name__, str(inspect.signature(coroutine))) == ("coroutine", "(name)")
+    assert coroutine.__name__ == "coroutine"
+    assert str(inspect.signature(coroutine)) == "(name)"
     assert asyncio.run(coroutine("one")) == ["one"]
     assert list(generator("two")) == [["two"], ["two"]]
     assert asyncio.run(collect()) == [["three"], ["three"]]
@@ -242,7 +244,8 @@ def test_forked_child_shares_an_active_server_and_never_resets_an_idle_one(s3):
         add(s3, "photos")
         assert in_child() == (server.endpoint, ["photos"])
     endpoint, buckets = in_child()
-    assert (endpoint != server.endpoint, buckets) == (True, [])
+    assert endpoint != server.endpoint
+    assert buckets == []
     assert "photos" in server._request("GET", "")
 
 
@@ -329,7 +332,9 @@ def test_unittest_failures_and_skips_end_their_use():
 
     result = run(Mistakes, Broken)
     error, failure = problems(result)
-    assert ("of the class" in error, "matched no request" in failure, len(result.skipped)) == (True, True, 1)
+    assert "of the class" in error
+    assert "matched no request" in failure
+    assert len(result.skipped) == 1
 
 
 @mock_s3
@@ -379,7 +384,8 @@ def test_methods_of_other_classes_are_uses(s3):
         def create(name):
             return add(s3, name)
 
-    assert (Uploader.create("one"), Uploader().create("two")) == (["one"], ["two"])
+    assert Uploader.create("one") == ["one"]
+    assert Uploader().create("two") == ["two"]
 
 
 def test_subclasses_are_covered_from_their_own_setup(s3):
@@ -424,7 +430,8 @@ class TestOuterClass:
             mock_s3.create_bucket("inner")
 
         def test_has_one_setup(self, s3):
-            assert (self.setups, names(s3)) == (1, ["inner"])
+            assert self.setups == 1
+            assert names(s3) == ["inner"]
 
 
 @pytest.mark.full
@@ -452,4 +459,5 @@ def test_setup_with_the_name_of_nose_runs_as_in_pytest_7(s3, monkeypatch):
     buckets = names(s3)
     test.teardown_method()
     Old.teardown_class()
-    assert (buckets, VARIABLE in os.environ) == (["of-nose"], False)
+    assert buckets == ["of-nose"]
+    assert VARIABLE not in os.environ

@@ -148,7 +148,8 @@ def test_encrypted_object_of_second_account_stays_readable(server: Server) -> No
     before = modified(s3, bucket)
     age(server, bucket, days=1)
     reply = s3.get_object(Bucket=bucket, Key="k")
-    assert (reply["Body"].read(), reply["LastModified"]) == (LARGE, before - DAY)
+    assert reply["Body"].read() == LARGE
+    assert reply["LastModified"] == before - DAY
     s3.close()
 
 

@@ -162,7 +162,8 @@ def test_stop_aborts_a_stalled_reply():
 def test_download_file_repeats_a_truncated_download(server, s3, tmp_path):
     with server.fail("GetObject", truncate=100, times=2) as fault:
         s3.download_file("read", "small", tmp_path / "file")
-    assert ((tmp_path / "file").read_bytes(), fault.hits) == (SMALL, 2)
+    assert (tmp_path / "file").read_bytes() == SMALL
+    assert fault.hits == 2
 
 
 def test_truncated_listing_is_repeated(server, s3, retrying):
@@ -170,7 +171,8 @@ def test_truncated_listing_is_repeated(server, s3, retrying):
         with pytest.raises(ConnectionClosedError):
             s3.list_objects_v2(Bucket="read")
         reply = retrying.list_objects_v2(Bucket="read")
-    assert (reply["KeyCount"], reply["ResponseMetadata"]["RetryAttempts"]) == (3, 1)
+    assert reply["KeyCount"] == 3
+    assert reply["ResponseMetadata"]["RetryAttempts"] == 1
 
 
 def test_offsets_of_two_faults_refer_to_the_same_body(server, s3):
@@ -228,7 +230,8 @@ def test_bandwidth_limits_a_form(server, s3, bucket, key):
     with server.fail("PostObject", key=key, bandwidth=10 * MIB), urllib3.PoolManager() as http:
         started = time.monotonic()
         reply = http.request("POST", form["url"], fields={**form["fields"], "file": ("f", LARGE[: 2 * MIB])})
-        assert (reply.status, time.monotonic() - started > 0.16) == (204, True)
+        assert reply.status == 204
+        assert time.monotonic() - started > 0.16
     assert s3.get_object(Bucket=bucket, Key="form")["Body"].read() == LARGE[: 2 * MIB]
 
 
@@ -261,7 +264,8 @@ def test_error_in_body_has_no_effect_and_is_repeated(server, s3, retrying, bucke
     with server.fail(operation, when="body", error="SlowDown", times=2):
         with pytest.raises(ClientError, match="SlowDown"):
             call(s3)
-        assert (keys_in(s3, bucket), len(s3.list_parts(**upload)["Parts"])) == ([], 1)
+        assert keys_in(s3, bucket) == []
+        assert len(s3.list_parts(**upload)["Parts"]) == 1
         assert call(retrying)["ResponseMetadata"]["RetryAttempts"] == 1
     requests = server.requests(operation, bucket=bucket)
     assert [(one.status, one.error) for one in requests] == [(200, "SlowDown")] * 2 + [(200, None)]
@@ -297,7 +301,8 @@ def test_matching_keys_fail_and_the_others_are_deleted(server, s3, bucket, quiet
     with server.fail("DeleteObjects", key="bad/*", error="SlowDown", times=1):
         assert delete(s3, bucket, ["other"]) == (["other"], {})
         deleted, errors = delete(s3, bucket, keys, Quiet=quiet)
-        assert (deleted, errors) == ([] if quiet else ["a", "z"], {"bad/1": "SlowDown", "bad/2": "SlowDown"})
+        assert deleted == ([] if quiet else ["a", "z"])
+        assert errors == {"bad/1": "SlowDown", "bad/2": "SlowDown"}
         assert keys_in(s3, bucket) == ["bad/1", "bad/2"]
         assert delete(s3, bucket, errors) == (["bad/1", "bad/2"], {})
 
@@ -310,7 +315,8 @@ def test_failed_key_keeps_its_versions_and_gets_no_marker(server, s3, bucket):
         errors = s3.delete_objects(Bucket=bucket, Delete={"Objects": entries})["Errors"]
     assert [error.get("VersionId") for error in errors] == [version, None]
     listing = s3.list_object_versions(Bucket=bucket)
-    assert (len(listing["Versions"]), listing.get("DeleteMarkers")) == (1, None)
+    assert len(listing["Versions"]) == 1
+    assert listing.get("DeleteMarkers") is None
 
 
 def test_denied_key_stays_denied_and_two_faults_have_their_own_errors(server, s3, bucket):
@@ -354,7 +360,8 @@ def test_paginator_gets_all_entries_in_short_pages(server, s3, bucket, method, e
         assert [entry for page in short for entry in page[entries]] == whole[entries]
         for requested, length in ((1, 1), (3, 2)):
             page = getattr(s3, method)(**arguments, **{limit: requested})
-            assert (len(page[entries]), page[limit]) == (length, requested)
+            assert len(page[entries]) == length
+            assert page[limit] == requested
         assert fault.hits == 3
 
 

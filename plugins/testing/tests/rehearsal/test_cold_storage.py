@@ -94,7 +94,8 @@ def refused(status=403, code="InvalidObjectState", **elements):
     with pytest.raises(ClientError) as caught:
         yield
     reply = caught.value.response
-    assert (reply["ResponseMetadata"]["HTTPStatusCode"], reply["Error"]["Code"]) == (status, code)
+    assert reply["ResponseMetadata"]["HTTPStatusCode"] == status
+    assert reply["Error"]["Code"] == code
     assert elements.items() <= reply["Error"].items()
 
 
@@ -128,7 +129,8 @@ def test_object_is_readable_after_the_time_of_its_tier(bucket, storage_class, ti
         bucket.restore(tier=tier)
     bucket.age(minutes=1)
     reply = bucket.get_object()
-    assert (reply["Body"].read(), reply["StorageClass"]) == (b"data", storage_class)
+    assert reply["Body"].read() == b"data"
+    assert reply["StorageClass"] == storage_class
     assert reply["Restore"] == bucket.state() != RUNNING
 
 
@@ -139,9 +141,11 @@ def test_faster_tier_with_the_same_days_speeds_up_a_restore(bucket):
     for slower_or_longer in ({"tier": "Bulk"}, {"tier": "Expedited", "days": 2}):
         with refused(409, "RestoreAlreadyInProgress"):
             bucket.restore(**slower_or_longer)
-    assert (bucket.restore(tier="Expedited"), bucket.state()) == (202, RUNNING)
+    assert bucket.restore(tier="Expedited") == 202
+    assert bucket.state() == RUNNING
     bucket.age(minutes=5)
-    assert (bucket.read(), names(events)) == (b"data", ["Post", "Post", "Completed"])
+    assert bucket.read() == b"data"
+    assert names(events) == ["Post", "Post", "Completed"]
 
 
 @pytest.mark.full
@@ -164,7 +168,8 @@ def test_copies_and_select_need_a_restored_source(bucket):
     bucket.age(hours=5)
     for read in reads:
         read()
-    assert (bucket.read("copy"), bucket.state("copy")) == (b"data", None)
+    assert bucket.read("copy") == b"data"
+    assert bucket.state("copy") is None
 
 
 def test_copy_multipart_upload_and_transition_archive_an_object(bucket, s3):
@@ -194,7 +199,8 @@ def test_website_refuses_an_archived_page(bucket, s3, server):
     with pytest.raises(urllib.error.HTTPError) as caught:
         urllib.request.urlopen(request)
     with caught.value as reply:
-        assert (reply.status, b"InvalidObjectState" in reply.read()) == (403, True)
+        assert reply.status == 403
+        assert b"InvalidObjectState" in reply.read()
 
 
 @pytest.mark.parametrize("storage_class", ["STANDARD", "GLACIER_IR"])
@@ -239,7 +245,8 @@ def test_second_restore_changes_the_expiry_and_the_copy_expires(bucket):
     bucket.age(days=9)
     assert bucket.read() == b"data"
     bucket.age(days=2)
-    assert (bucket.state(), names(events)) == (None, ["Post", "Completed", "Delete"])
+    assert bucket.state() is None
+    assert names(events) == ["Post", "Completed", "Delete"]
     with refused():
         bucket.read()
     assert bucket.restore() == 202
@@ -254,7 +261,8 @@ def test_one_ageing_completes_and_deletes_only_in_its_bucket(bucket, server, s3)
         one.restore()
     bucket.age(days=30)
     post, completed, delete = events
-    assert (names(events), other.state()) == (["Post", "Completed", "Delete"], RUNNING)
+    assert names(events) == ["Post", "Completed", "Delete"]
+    assert other.state() == RUNNING
     data = completed["glacierEventData"]["restoreEventData"]
     assert data["lifecycleRestoreStorageClass"] == "DEEP_ARCHIVE"
     assert data["lifecycleRestorationExpiryTime"].endswith("T00:00:00.000Z")
@@ -325,7 +333,9 @@ def test_restore_ends_with_its_version(bucket, server, versioning):
     bucket.put("overwritten")
     bucket.delete_object("deleted")
     bucket.rename_object(RenameSource=f"{bucket.name}/renamed")
-    assert (rows(), bucket.state("overwritten"), bucket.state()) == (0, None, None)
+    assert rows() == 0
+    assert bucket.state("overwritten") is None
+    assert bucket.state() is None
 
 
 def test_restore_needs_its_own_permission(bucket, server):
@@ -381,7 +391,9 @@ def test_batch_job_restores_objects_and_copies_only_restored_ones(bucket, server
     bucket.put()
     copy = {"S3PutObjectCopy": {"TargetResource": arn, "TargetKeyPrefix": "copies"}}
     restore = {"S3InitiateRestoreObject": {"ExpirationInDays": 1, "GlacierJobTier": "BULK"}}
-    assert [run(copy), run(restore), run(restore)] == [[0, 1], [1, 0], [0, 1]]
+    assert run(copy) == [0, 1]
+    assert run(restore) == [1, 0]
+    assert run(restore) == [0, 1]
     bucket.age(hours=1)
     assert run({"S3InitiateRestoreObject": {"ExpirationInDays": 1, "GlacierJobTier": "STANDARD"}}) == [1, 0]
     bucket.age(hours=4)
@@ -394,7 +406,8 @@ def test_part_of_an_archived_upload_is_read_only_before_its_completion(bucket):
     upload = {"UploadId": bucket.create_multipart_upload(StorageClass="GLACIER")["UploadId"]}
     etag = bucket.upload_part(**upload, PartNumber=1, Body=b"data")["ETag"]
     reply = bucket.get_part(**upload, PartNumber=1)
-    assert (reply["Body"].read(), reply["StorageClass"]) == (b"data", "GLACIER")
+    assert reply["Body"].read() == b"data"
+    assert reply["StorageClass"] == "GLACIER"
     bucket.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     bucket.restore(days=5)
     bucket.age(days=1)

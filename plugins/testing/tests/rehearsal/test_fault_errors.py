@@ -81,7 +81,8 @@ def test_link_can_be_redirected_and_expired(server: Server, s3: Any, bucket: str
     link = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "a b"})
     with server.fail(error="TemporaryRedirect"):
         reply = httpx.get(link)
-    assert (reply.status_code, reply.headers["location"]) == (307, link)
+    assert reply.status_code == 307
+    assert reply.headers["location"] == link
     with server.fail(error="AccessDenied", message="Request has <expired>"):
         reply = httpx.get(link)
     assert reply.status_code == 403
@@ -124,7 +125,8 @@ def test_boto3_repeats_and_gives_up(server: Server, bucket: str, pauses: list[fl
     assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"data"
     with server.fail("PutObject") as fault, pytest.raises(ClientError, match="reached max retries: 3"):
         s3.put_object(Bucket=bucket, Key="b")
-    assert (fault.hits, len(pauses)) == (4, 6)
+    assert fault.hits == 4
+    assert len(pauses) == 6
     with server.fail("PutObject", error="AccessDenied") as fault:
         assert refusal(s3.put_object, Bucket=bucket, Key="b") == (403, "AccessDenied")
     assert fault.hits == 1
@@ -162,7 +164,8 @@ async def test_slow_operation_ends_before_a_fault_after_it(monkeypatch: Any, cod
 
     reply = await completed(lambda x: slow_reply.keep_alive_until(x, work()), x)
     assert isinstance(reply.body, bytes)
-    assert (x.error, reply.body.endswith(b"<Done/>")) == (code, not code)
+    assert x.error == code
+    assert reply.body.endswith(b"<Done/>") == (not code)
 
 
 def test_request_log_names_the_fault_until_reset(server: Server, s3: Any, bucket: str) -> None:

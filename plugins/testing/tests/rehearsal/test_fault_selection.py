@@ -75,7 +75,8 @@ def test_skip_and_times_count_requests(server: Server, s3: Any, bucket: str) -> 
     server.fail("HeadBucket", skip=2, times=3)
     assert outcomes(s3, bucket, 7) == "..xxx.."
     (fault,) = server._admin("GET", "rehearsal", "faults")["faults"]
-    assert (fault["matched"], fault["hits"]) == (7, 3)
+    assert fault["matched"] == 7
+    assert fault["hits"] == 3
 
 
 def test_share_repeats_with_the_same_seed(server: Server, s3: Any, bucket: str) -> None:
@@ -117,7 +118,8 @@ def test_post_form_is_selected_once(server: Server, s3: Any, bucket: str, select
         assert post() == 503
     assert keys_in(s3, bucket) == (["up/a.txt"] if "when" in selection else [])
     with server.fail("PostObject", error="SlowDown", skip=1, **selection):
-        assert [post(), post()] == [204, 503]
+        assert post() == 204
+        assert post() == 503
 
 
 def test_sts_and_iam_fail_only_if_named(server: Server, bucket: str) -> None:

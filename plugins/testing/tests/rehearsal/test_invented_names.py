@@ -80,10 +80,12 @@ def test_any_kms_key_is_named_and_stays_readable(s3_server, s3, s3_bucket, algor
     body = bytes(100_000)
     named = {"ServerSideEncryption": algorithm, "SSEKMSKeyId": name}
     reply = s3.put_object(**place, **named, Body=body, SSEKMSEncryptionContext=context, BucketKeyEnabled=True)
-    assert (encryption(reply), reply["BucketKeyEnabled"]) == ((algorithm, arn), True)
+    assert encryption(reply) == (algorithm, arn)
+    assert reply["BucketKeyEnabled"] is True
     with refused_if_strict(s3_server, "NotFoundException|NotImplemented"):
         stored = s3.get_object(**place)
-        assert (encryption(stored), stored["Body"].read()) == ((algorithm, arn), body)
+        assert encryption(stored) == (algorithm, arn)
+        assert stored["Body"].read() == body
         s3.put_object(**place, **named)
 
 
@@ -104,7 +106,8 @@ def test_any_kms_key_encrypts_copies_uploads_forms_and_by_default(s3, s3_bucket)
     s3.put_object(Bucket=s3_bucket, Key="default", Body=b"x")
     for key in ("copy", "parts", "form", "default"):
         stored = s3.get_object(Bucket=s3_bucket, Key=key)
-        assert (encryption(stored), stored["Body"].read()) == (("aws:kms", f"{KMS}key/k1"), b"x"), key
+        assert encryption(stored) == ("aws:kms", f"{KMS}key/k1"), key
+        assert stored["Body"].read() == b"x", key
 
 
 def test_plain_http_counts_as_secure(s3_server, s3, s3_bucket):
@@ -152,7 +155,8 @@ def test_replication_takes_any_role_class_and_key(s3_server, s3, s3_bucket):
     s3.put_object(Bucket=s3_bucket, Key="k", ServerSideEncryption="aws:kms", SSEKMSKeyId="k1")
     wait_for(lambda: s3.list_objects_v2(Bucket="replicas")["KeyCount"])
     replica = s3.head_object(Bucket="replicas", Key="k")
-    assert (replica["StorageClass"], replica["SSEKMSKeyId"]) == ("SNOW", f"{KMS}key/copy")
+    assert replica["StorageClass"] == "SNOW"
+    assert replica["SSEKMSKeyId"] == f"{KMS}key/copy"
 
 
 def test_restore_finishes_at_once(s3_server, s3, s3_bucket, s3_events):

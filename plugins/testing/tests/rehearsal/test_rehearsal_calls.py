@@ -77,7 +77,8 @@ def openapi() -> Any:
 @each_call
 def test_call_without_for_tests_is_501_with_remedy(ordinary_server: Server, call: CallSpec) -> None:
     reply = send(ordinary_server, call, **dict.fromkeys(call.content, True))
-    assert (reply.status_code, reply.json()["code"]) == (501, "NotImplemented")
+    assert reply.status_code == 501
+    assert reply.json()["code"] == "NotImplemented"
     assert "--for-tests" in reply.json()["message"]
 
 
@@ -87,7 +88,8 @@ def test_call_of_user_or_second_account_is_denied(
 ) -> None:
     for keys in (s3_user, SECOND):
         reply = send(server, call, keys)
-        assert (reply.status_code, reply.json()["code"]) == (403, "AccessDenied")
+        assert reply.status_code == 403
+        assert reply.json()["code"] == "AccessDenied"
 
 
 def test_policy_allows_single_call(server: Server) -> None:
@@ -153,5 +155,7 @@ def test_example_for_curl_works(server: Server) -> None:
     environ = {**os.environ, **server.environment(), "no_proxy": "*"}
     text = subprocess.check_output(["sh", "-ec", script], env=environ, text=True, timeout=60)
     fault, requests, aged, removed = json.loads(f"[{text.replace('}{', '},{')}]")
-    assert (fault["error"], requests["requests"], aged["bucket"]) == ("SlowDown", [], "reports")
+    assert fault["error"] == "SlowDown"
+    assert requests["requests"] == []
+    assert aged["bucket"] == "reports"
     assert fault in removed["faults"]

@@ -134,7 +134,8 @@ def test_download_that_client_abandons_has_reason(s3: Any, bucket: str, log: Log
         wait_for(lambda: log.column("sent") == log.column("sent"))  # the buffers are full
     wait_for(lambda: log.column("reason")[-1] is not None)
     status, sent, reason = log.column("status", "sent", "reason")[-1]
-    assert (status, reason) == (200, "The connection was closed before the end of the reply.")
+    assert status == 200
+    assert reason == "The connection was closed before the end of the reply."
     assert sent < 30_000_000
 
 
@@ -280,7 +281,9 @@ def test_filters_and_pages_select_requests(s3: Any, bucket: str, log: Log) -> No
     first = log.page(key="a/*", limit=2)
     second = log.page(key="a/*", limit=1, after=first["position"])
     assert [one["key"] for one in first["requests"] + second["requests"]] == ["a/1", "a/2", "a/3"]
-    assert (first["truncated"], second["truncated"], second["position"]) == (True, False, log.start + 5)
+    assert first["truncated"] is True
+    assert second["truncated"] is False
+    assert second["position"] == log.start + 5
 
 
 @pytest.mark.parametrize(

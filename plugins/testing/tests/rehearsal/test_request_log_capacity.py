@@ -37,7 +37,9 @@ def numbers(log: RequestLog, after: int = 0) -> list[int]:
 def test_full_log_drops_oldest_requests_and_counts_them() -> None:
     log = RequestLog(capacity=3)
     add(log, 5)
-    assert (numbers(log), numbers(log, 4), numbers(log, 9)) == ([3, 4, 5], [5], [])
+    assert numbers(log) == [3, 4, 5]
+    assert numbers(log, 4) == [5]
+    assert numbers(log, 9) == []
     assert [log.dropped_after(position) for position in (0, 1, 2, 9)] == [2, 1, 0, 0]
 
 
@@ -56,7 +58,8 @@ def test_cleared_requests_do_not_count_as_dropped() -> None:
     add(log, 5)
     log.clear()
     add(log, 3)
-    assert (numbers(log), log.dropped_after(0)) == ([6, 7, 8], 0)
+    assert numbers(log) == [6, 7, 8]
+    assert log.dropped_after(0) == 0
 
 
 def test_keys_of_delete_objects_use_capacity() -> None:

@@ -78,7 +78,8 @@ def test_reset_deletes_buckets_with_snapshots_except_kept_ones(golden, s3_server
     for bucket in (golden, "other", "trial"):
         take_snapshot(s3_server, bucket)
     s3_server.reset()
-    assert (names(s3_client), keys(s3_client, golden)) == ([golden], ["a"])
+    assert names(s3_client) == [golden]
+    assert keys(s3_client, golden) == ["a"]
 
 
 @pytest.mark.parametrize("initial", [False, True])

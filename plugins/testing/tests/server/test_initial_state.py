@@ -189,7 +189,8 @@ def test_held_writes_do_not_outlast_the_reset(server):
         pool.submit(s3.create_bucket, Bucket="late")
         hold.wait(2, PATIENCE)
         server.reset(initial=True)
-    assert (names(s3), s3.list_objects_v2(Bucket="lake")["KeyCount"]) == (["lake", "site"], 0)
+    assert names(s3) == ["lake", "site"]
+    assert s3.list_objects_v2(Bucket="lake")["KeyCount"] == 0
 
 
 @pytest.mark.full
@@ -211,7 +212,8 @@ def test_background_work_continues_without_that_of_the_last_test(server, webhook
     write("after")
     wait_for(lambda: webhook.keys("after"))
     logs = wait_for(lambda: s3.list_objects_v2(Bucket="lake", Delimiter="/").get("CommonPrefixes"))
-    assert (logs, webhook.keys("before")) == ([{"Prefix": "after/"}], [])
+    assert webhook.keys("before") == []
+    assert logs == [{"Prefix": "after/"}]
 
 
 @pytest.mark.full

@@ -198,10 +198,8 @@ def test_other_services_keep_their_endpoint_and_keys(running, new_client, monkey
     with mock_s3() as server:
         new_client("sts", "us-east-1", endpoint_url=running.endpoint, **KEYS).get_caller_identity()
         queues = new_client("sqs", "eu-west-1")
-        assert (queues.meta.endpoint_url, queues._get_credentials()) == (
-            "https://sqs.eu-west-1.amazonaws.com",
-            None,
-        )
+        assert queues.meta.endpoint_url == "https://sqs.eu-west-1.amazonaws.com"
+        assert queues._get_credentials() is None
         assert server.requests() == []
     assert len(running.requests("GetCallerIdentity")) == 1
 

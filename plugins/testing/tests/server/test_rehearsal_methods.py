@@ -119,7 +119,8 @@ def test_own_requests_are_neither_failed_nor_listed(s3_server, put):
     with s3_server.fail(required=False) as fault:
         s3_server.create_bucket("own")
         s3_server.delete_bucket("own")
-    assert (fault.hits, s3_server.requests()) == (0, [])
+    assert fault.hits == 0
+    assert s3_server.requests() == []
 
 
 def test_bad_arguments_raise_value_error_with_the_nearest_name(s3_server):

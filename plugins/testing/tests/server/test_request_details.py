@@ -50,7 +50,8 @@ def test_request_has_query_and_headers_as_soon_as_the_client_has_its_reply(serve
     etag = s3.put_object(Bucket="photos", Key="a b", Body=b"abc", Metadata={"by": "kim"})["ETag"]
     s3.list_objects_v2(Bucket="photos", Prefix="a")
     upload, listing = server.requests()
-    assert (upload.cause, upload.details["path"]) == (None, "/photos/a%20b")
+    assert upload.cause is None
+    assert upload.details["path"] == "/photos/a%20b"
     assert upload.details["request_headers"]["x-amz-meta-by"] == "kim"
     assert upload.details["reply_headers"]["etag"] == etag
     assert listing.details["query"]["prefix"] == "a"
@@ -65,8 +66,10 @@ def test_every_wrong_signature_has_its_cause_and_no_secret(server, s3):
     requests = server.requests()
     report = server._report()
     assert ["signed for GET and used with HEAD" in request.cause for request in requests] == [True] * 25
-    assert (report.count("  cause: The link was"), report.count("  headers: ")) == (20, 5)
-    assert ("cookie (not recorded)" in report, "signing method" in report) == (True, False)
+    assert report.count("  cause: The link was") == 20
+    assert report.count("  headers: ") == 5
+    assert "cookie (not recorded)" in report
+    assert "signing method" not in report
     text = report + repr([*map(asdict, requests)])
     assert [secret for secret in ("private", *parse_qs(url)["X-Amz-Signature"]) if secret in text] == []
 
@@ -99,7 +102,9 @@ def test_new_fields_change_neither_equality_nor_texts(server, s3):
     httpx.head(link(s3))
     (request,) = server.requests()
     earlier = Request(**{k: v for k, v in asdict(request).items() if k not in ("cause", "details")})
-    assert (earlier, hash(earlier), repr(earlier)) == (request, hash(request), repr(request))
+    assert earlier == request
+    assert hash(earlier) == hash(request)
+    assert repr(earlier) == repr(request)
     assert str(replace(request, cause=None)) == str(request)
 
 
@@ -115,5 +120,6 @@ def test_details_need_their_own_action(server, s3):
     keys = key["AccessKeyId"], Secret(key["SecretAccessKey"])
     with closing(BlockingClient(server.endpoint, *keys, server.region)) as reader:
         request = reader.call("GET", "rehearsal", "requests", operation="PutObject")["requests"][-1]
-    assert (request["details"], "x-amz-meta-by" in request["cause"]) == (None, True)
+    assert request["details"] is None
+    assert "x-amz-meta-by" in request["cause"]
     assert "private" not in request["cause"]

@@ -136,7 +136,8 @@ def test_server_takes_the_settings_of_a_configuration_file():
         "server": {"region": "eu-west-1"},
     }
     with Server(settings) as server, server.environment():
-        assert (server.access_key, server.region) == ("mine", "eu-west-1")
+        assert server.access_key == "mine"
+        assert server.region == "eu-west-1"
         client = boto3.session.Session().client("s3")
         server.create_bucket("short")
         assert client.get_bucket_location(Bucket="short")["LocationConstraint"] == "eu-west-1"

@@ -29,7 +29,8 @@ def check(data: bytes) -> None:
     token = keys.token.reveal()
     assert answered(lambda: run(find_session(x, ACCOUNTS, keys.access_key, "", token + (text or "a"))))
     identity, _ = run(find_session(x, ACCOUNTS, keys.access_key, "", token))
-    assert (identity.account, identity.expires) == (ACCOUNTS.first, NOW + 1000)
+    assert identity.account == ACCOUNTS.first
+    assert identity.expires == NOW + 1000
     assert all(policy.statements for policy in required_policies(identity))
 
 

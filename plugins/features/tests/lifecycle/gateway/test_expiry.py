@@ -66,7 +66,9 @@ async def test_object_written_again_upstream_with_the_same_bytes_expires_by_its_
     await Lifecycle().round(later(5))
     assert server.upstream.objects["bucket/key"] == theirs
     row = await server.row("key")
-    assert (row.modified, row.etag, row.properties.tags) == (theirs.modified, before.etag, b"a=b")
+    assert row.modified == theirs.modified
+    assert row.etag == before.etag
+    assert row.properties.tags == b"a=b"
     await Lifecycle().round(later(6))
     assert "bucket/key" in server.upstream.objects
     await Lifecycle().round(later(9))

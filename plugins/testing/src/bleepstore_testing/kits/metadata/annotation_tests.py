@@ -85,7 +85,8 @@ class AnnotationTests(KitBase):
         await store.delete(other, "copy")
         assert await _reads(store).needs_purge()
         await store.apply(PurgeAnnotations)
-        assert (await _reads(store).needs_purge(), await _values(store)) == (False, [])
+        assert not await _reads(store).needs_purge()
+        assert await _values(store) == []
 
     async def test_restored_version_has_the_annotations_of_the_older_one(self, store: Store) -> None:
         """They stay when the older version is deleted."""

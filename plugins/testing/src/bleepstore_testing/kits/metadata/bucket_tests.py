@@ -24,7 +24,8 @@ class BucketTests(KitBase):
         assert store.engine.fresh
         await store.make_bucket("b")
         await store.reopen()
-        assert (store.engine.store_id, store.engine.fresh) == (identity, False)
+        assert store.engine.store_id == identity
+        assert not store.engine.fresh
 
     async def test_first_account_keeps_the_id_that_was_recorded_first(self, store: Store) -> None:
         """Several processes record an id when they start, and all use the first one."""
@@ -78,7 +79,9 @@ class BucketTests(KitBase):
     async def test_bucket_is_read_as_it_was_made(self, store: Store) -> None:
         """A bucket is found by its name, also after a restart."""
         made = await store.make_bucket("b", acl=b"<acl/>", documents={"tagging": b"<t/>", "cors": b"<c/>"})
-        assert (made.name, made.owner, made.region) == ("b", OWNER, "us-east-1")
+        assert made.name == "b"
+        assert made.owner == OWNER
+        assert made.region == "us-east-1"
         assert made.acl == b"<acl/>"
         assert made.documents == {"tagging", "cors"}
         assert await store.engine.bucket("b") == made

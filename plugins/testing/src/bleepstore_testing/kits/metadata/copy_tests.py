@@ -18,8 +18,12 @@ class CopyTests(KitBase):
         properties = ObjectProperties(owner="o", acl=b"acl", tags=b"tags")
         made = await store.copy(other, "copy", source, properties=properties)
         found = await store.object(other, "copy")
-        assert (found.blob, found.size, found.etag, found.modified) == ("shared", 9, "e", store.now)
-        assert (found.seq, found.properties) == (made.seq, properties)
+        assert found.blob == "shared"
+        assert found.size == 9
+        assert found.etag == "e"
+        assert found.modified == store.now
+        assert found.seq == made.seq
+        assert found.properties == properties
 
     async def test_blob_is_garbage_only_when_its_last_row_goes(self, store: Store) -> None:
         """The blob becomes garbage once, in whatever order the rows are deleted."""
@@ -73,7 +77,9 @@ class CopyTests(KitBase):
         await store.copy(bucket, "copy", await store.object(bucket, "k"))
         await store.delete(bucket, "k")
         found = await store.object(bucket, "copy")
-        assert (found.size, found.blob, found.segments) == (0, None, None)
+        assert found.size == 0
+        assert found.blob is None
+        assert found.segments is None
         assert await store.garbage() == []
 
     async def test_copy_of_a_multipart_object_shares_every_segment(self, store: Store) -> None:
@@ -82,7 +88,8 @@ class CopyTests(KitBase):
         source = await store.new_multipart(bucket, "k", {"part-1": 5, "part-2": 7, "part-3": 2})
         await store.copy(bucket, "copy", source)
         copy = await store.object(bucket, "copy")
-        assert (copy.size, copy.parts) == (14, 0)
+        assert copy.size == 14
+        assert copy.parts == 0
         assert await store.spans(copy) == await store.spans(source)
         await store.delete(bucket, "k")
         assert await store.garbage() == []

@@ -114,7 +114,8 @@ class EncryptionTests(KitBase):
         await store.reopen()
         properties = replace(properties, attributes=replace(attributes, encryption=_NEW))
         assert await store.object(bucket, "k") == replace(before, blob="new", properties=properties)
-        assert (await store.garbage(), await store.engine.events("kit", 100)) == (["old"], events)
+        assert await store.garbage() == ["old"]
+        assert await store.engine.events("kit", 100) == events
 
     async def test_rekey_of_a_changed_version_is_refused(self, encrypting: Store) -> None:
         """Another rekey, an overwrite or a deletion causes the refusal, and so do blobs of another size."""
@@ -146,7 +147,8 @@ class EncryptionTests(KitBase):
         await _rekey(store, empty)
         rekeyed = await store.find(bucket, "k", empty.version)
         assert rekeyed is not None
-        assert (rekeyed.blob, rekeyed.properties.attributes.encryption) == (None, _NEW)
+        assert rekeyed.blob is None
+        assert rekeyed.properties.attributes.encryption == _NEW
 
     async def test_rekey_leaves_shared_blobs_to_the_copies(self, encrypting: Store) -> None:
         """The blobs are garbage when the last copy was rekeyed."""
@@ -175,7 +177,9 @@ class EncryptionTests(KitBase):
         for key, left in (("k", b"plain"), ("copy", None)):
             await _rekey(store, await store.object(bucket, key), (f"new-{key}", 5), data=bytes(5 + TAG))
             record = await store.object(bucket, key, data=True)
-            assert (record.inline, record.size, record.data) == (True, 5, bytes(5 + TAG))
+            assert record.inline
+            assert record.size == 5
+            assert record.data == bytes(5 + TAG)
             await store.forget(*await store.garbage())
             assert await store.engine.inline_data("old") == left
 
@@ -189,7 +193,9 @@ class EncryptionTests(KitBase):
         await _rekey(store, before, ("new-1", 12), ("new-2", 5))
         after = await store.object(bucket, "k")
         assert after.segments is not None
-        assert (after.etag, after.size, after.parts) == (before.etag, 17, 2)
+        assert after.etag == before.etag
+        assert after.size == 17
+        assert after.parts == 2
         assert [await store.engine.part(after.segments, number) for number in (1, 2)] == parts
         spans = await store.engine.segments(after.segments, start=10, length=7)
         assert [(span.blob, span.blob_size, span.offset, span.length) for span in spans] == [
@@ -208,7 +214,9 @@ class EncryptionTests(KitBase):
         await store.put(bucket, "k", blob="old")
         await _rekey(store, await store.object(bucket, "k"), ("new-1", 6), ("new-2", 4))
         after = await store.object(bucket, "k")
-        assert (after.blob, after.parts, await store.garbage()) == (None, 0, ["old"])
+        assert after.blob is None
+        assert after.parts == 0
+        assert await store.garbage() == ["old"]
         assert [span.blob for span in await store.spans(after)] == ["new-1", "new-2"]
 
     async def test_rekey_of_a_locked_version_keeps_its_lock(self, encrypting: Store) -> None:
@@ -221,7 +229,8 @@ class EncryptionTests(KitBase):
         await _rekey(store, older, ("new", 10))
         after = await store.find(bucket, "k", older.version)
         assert after is not None
-        assert (after.blob, await store.engine.lock(after)) == ("new", lock)
+        assert after.blob == "new"
+        assert await store.engine.lock(after) == lock
         assert await store.object(bucket, "k") == latest
         with refused(Reason.LOCKED):
             await remove(store, after)
@@ -236,7 +245,9 @@ class EncryptionTests(KitBase):
         assert await store.engine.is_counted(bucket)
         await store.delete(bucket, "k")
         used = await store.engine.usage(OWNER, bucket.id)
-        assert (used.bytes, used.objects, used.overhead) == (0, 0, 0)
+        assert used.bytes == 0
+        assert used.objects == 0
+        assert used.overhead == 0
 
     async def test_copy_of_a_source_that_was_rekeyed_is_refused(self, encrypting: Store) -> None:
         """The copy would have the new blobs and the old key."""

@@ -46,9 +46,11 @@ class IamTests(KitBase):
         names = ["group/a", "user/a", "user/b", "user/c", "users"]
         await store.apply(c.PutIamDocuments, documents=dict.fromkeys(names, b""), unchanged={})
         page = await store.engine.iam_documents("user/", limit=2)
-        assert ([found[0] for found in page.entries], page.truncated) == (["user/a", "user/b"], True)
+        assert [found[0] for found in page.entries] == ["user/a", "user/b"]
+        assert page.truncated
         page = await store.engine.iam_documents("user/", after="user/b", limit=2)
-        assert ([found[0] for found in page.entries], page.truncated) == (["user/c"], False)
+        assert [found[0] for found in page.entries] == ["user/c"]
+        assert not page.truncated
 
     async def test_seq_of_iam_document_changes_only_when_it_is_written(self, store: Store) -> None:
         """A write of the same body also changes it. The sessions of an access key are valid for one seq."""

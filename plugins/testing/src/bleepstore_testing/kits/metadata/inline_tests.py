@@ -24,7 +24,9 @@ class InlineTests(KitBase):
         await store.put(bucket, "k", data=data)
         await store.reopen()
         found = await store.object(bucket, "k", data=True)
-        assert (found.inline, found.size, found.data) == (True, len(data), data)
+        assert found.inline
+        assert found.size == len(data)
+        assert found.data == data
         assert (await store.object(bucket, "k")).data is None
         assert found.blob is not None
         assert await store.engine.inline_data(found.blob) == data

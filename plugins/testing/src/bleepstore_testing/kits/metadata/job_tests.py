@@ -93,7 +93,9 @@ class JobTests(KitBase):
         await store.apply(ChangeJob, job=job.seq, status=COMPLETE)
         await store.apply(ForgetJobTasks, job=job.seq)
         ended = await _job(store, job.id)
-        assert (ended.succeeded, ended.failed, await _reads(store).open_jobs((), 9)) == (2, 1, [])
+        assert ended.succeeded == 2
+        assert ended.failed == 1
+        assert await _reads(store).open_jobs((), 9) == []
         assert [task.key for task in await _reads(store).tasks(job.seq, after=0, limit=9)] == ["b"]
         await _create(store, "later", at=(ended.ended or 0) + KEPT_TIME + 1)
         assert await _reads(store).job(job.id) is None

@@ -108,7 +108,8 @@ class ListingTests(KitBase):
         page = await store.uploads(bucket, ("b", ""))
         assert list(page.entries) == [upload for upload in ordered if upload.key > "b"]
         page = await store.uploads(bucket, delimiter="/", limit=2)
-        assert (page.entries[1], page.truncated) == ("a/", True)
+        assert page.entries[1] == "a/"
+        assert page.truncated
         page = await store.uploads(bucket, ("a/", ""), delimiter="/")
         assert list(page.entries) == [upload for upload in ordered if upload.key > "a/~"]
 

@@ -151,9 +151,15 @@ class NativeTests(KitBase):
         await store.reopen()
         intent = await store.engine.intent(bucket.id, "k")
         assert intent is not None
-        assert (intent.reservation, intent.holder, intent.fingerprint) == ("r-1", holder, "fingerprint")
-        assert (intent.bucket, intent.bucket_name, intent.key) == (bucket.id, "bucket", "k")
-        assert (intent.token, intent.seq, intent.at) == ("", 0, at)
+        assert intent.reservation == "r-1"
+        assert intent.holder == holder
+        assert intent.fingerprint == "fingerprint"
+        assert intent.bucket == bucket.id
+        assert intent.bucket_name == "bucket"
+        assert intent.key == "k"
+        assert intent.token == ""
+        assert intent.seq == 0
+        assert intent.at == at
         assert intent.command == command
         assert await store.engine.intents(10) == [intent]
         assert await store.find(bucket, "k") is None
@@ -313,7 +319,10 @@ class NativeTests(KitBase):
         await reserve(store, command)
         await store.engine.apply(published(command, "t-1"))
         found = await store.object(bucket, "k")
-        assert (found.size, found.blob, found.token, found.inline) == (0, "bucket/k", "t-1", False)
+        assert found.size == 0
+        assert found.blob == "bucket/k"
+        assert found.token == "t-1"
+        assert not found.inline
 
     # --- adopting ---------------------------------------------------------------------------------------
 
@@ -378,7 +387,8 @@ class NativeTests(KitBase):
         bucket = await store.make_bucket()
         assert await adopt(store, bucket, 0) is True
         found = await store.object(bucket, "k")
-        assert (found.properties.owner, found.properties.acl) == ("owner-of-bucket", None)
+        assert found.properties.owner == "owner-of-bucket"
+        assert found.properties.acl is None
         assert found.token == "t-9"
         assert await adopt(store, bucket, 0) is False
 
@@ -420,7 +430,10 @@ class NativeTests(KitBase):
         await reserve(store, command)
         made = await store.engine.apply(published(command, "t-all"))
         found = await store.object(bucket, "k")
-        assert (found.blob, found.token, found.size, found.parts) == ("bucket/k", "t-all", 20, 2)
+        assert found.blob == "bucket/k"
+        assert found.token == "t-all"
+        assert found.size == 20
+        assert found.parts == 2
         assert found.segments is not None
         assert [(one.number, one.etag) for one in await store.engine.parts(found.segments)] == [
             (1, "etag-of-part-1"),

@@ -45,7 +45,9 @@ class ObjectTests(KitBase):
             properties=properties,
             blob="x",
         )
-        assert (made.etag, made.size, made.modified) == ("e", 7, store.now)
+        assert made.etag == "e"
+        assert made.size == 7
+        assert made.modified == store.now
         assert made.checksum == attributes.checksum
         assert await store.object(bucket, "k") == wanted
         await store.reopen()
@@ -71,7 +73,10 @@ class ObjectTests(KitBase):
         """An empty object has no blob, and leaves no garbage."""
         bucket = await store.make_bucket()
         found = await store.new_object(bucket, "k", size=0)
-        assert (found.size, found.blob, found.segments, found.inline) == (0, None, None, False)
+        assert found.size == 0
+        assert found.blob is None
+        assert found.segments is None
+        assert not found.inline
         await store.delete(bucket, "k")
         assert await store.garbage() == []
 
@@ -81,7 +86,8 @@ class ObjectTests(KitBase):
         made = {key: await store.put(bucket, key) for key in KEYS}
         for key, committed in made.items():
             found = await store.object(bucket, key)
-            assert (found.key, found.etag) == (key, committed.etag)
+            assert found.key == key
+            assert found.etag == committed.etag
 
     async def test_overwritten_object_leaves_its_blob_as_garbage(self, store: Store) -> None:
         """A read returns the old or the new object, and the old blob is garbage once."""
@@ -90,7 +96,8 @@ class ObjectTests(KitBase):
         second = await store.put(bucket, "k", blob="new")
         assert second.seq > first.seq
         found = await store.object(bucket, "k")
-        assert (found.seq, found.blob) == (second.seq, "new")
+        assert found.seq == second.seq
+        assert found.blob == "new"
         assert await store.garbage() == ["old"]
 
     async def test_delete_is_idempotent(self, store: Store) -> None:
@@ -121,7 +128,9 @@ class ObjectTests(KitBase):
         async def set_document(name: str, body: bytes | None) -> tuple[bytes | None, bytes | None]:
             await store.put_document(bucket, "k", name, body)
             found = await store.object(bucket, "k")
-            assert (found.etag, found.modified, found.blob) == (before.etag, before.modified, before.blob)
+            assert found.etag == before.etag
+            assert found.modified == before.modified
+            assert found.blob == before.blob
             return found.properties.acl, found.properties.tags
 
         assert await set_document("acl", b"a") == (b"a", None)
@@ -142,7 +151,8 @@ class ObjectTests(KitBase):
             with refused(Reason.OBJECT_CHANGED):
                 await store.put_document(bucket, "k", name, b"new", seq=stale.seq)
         found = await store.object(bucket, "k")
-        assert (found.properties.acl, found.properties.tags) == (None, None)
+        assert found.properties.acl is None
+        assert found.properties.tags is None
         await store.delete(bucket, "k")
         with refused(Reason.NO_SUCH_KEY):
             await store.put_document(bucket, "k", "acl", b"new", seq=found.seq)

@@ -57,7 +57,9 @@ class RenameTests(KitBase):
         parts = await store.engine.parts(source.segments or 0)
         await rename(store, source, "new")
         renamed = await store.object(bucket, "new")
-        assert (renamed.parts, renamed.etag, await store.spans(renamed)) == (2, source.etag, spans)
+        assert renamed.parts == 2
+        assert renamed.etag == source.etag
+        assert await store.spans(renamed) == spans
         assert await store.engine.parts(renamed.segments or 0) == parts
         assert await store.garbage() == []
 
@@ -70,7 +72,8 @@ class RenameTests(KitBase):
         await set_versioning(store, bucket, status)
         version = await rename(store, source, "new")
         new, marker, *older = await listed(store, bucket)
-        assert (new, version is None) == (("new", version or "null", True, False), status == "Suspended")
+        assert new == ("new", version or "null", True, False)
+        assert (version is None) == (status == "Suspended")
         assert (marker[0], *marker[2:]) == ("old", True, True)
         assert older == ([("old", "null", False, False)] if status == "Enabled" else [])
         assert await store.garbage() == []

@@ -111,7 +111,8 @@ class ReplicationTests(KitBase):
         await store.put_document(source, "in/a", "tags", b"a=1")
         await _record(store, source, first, copy=("theirs", "etag"), done=TAGS)
         (second,) = await queue.queued_versions(source.id, "far", "in/a")
-        assert (second.work, await _status(store, "in/a")) == (TAGS, PENDING)
+        assert second.work == TAGS
+        assert await _status(store, "in/a") == PENDING
         await _record(store, source, second, done=TAGS)
         assert await _status(store, "in/a") == COMPLETED
 
@@ -160,4 +161,5 @@ class ReplicationTests(KitBase):
         ]
         assert listed == [(third.version, 3, True), (second.version, 2, False), (first.version, 1, False)]
         assert (await store.engine.object("bucket", "in/a", first.version))[1] is not None
-        assert (await _status(store, "in/a"), await queue.backlogs(source.id)) == (REPLICA, [])
+        assert await _status(store, "in/a") == REPLICA
+        assert await queue.backlogs(source.id) == []

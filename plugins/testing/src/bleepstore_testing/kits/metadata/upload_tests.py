@@ -15,8 +15,10 @@ class UploadTests(KitBase):
         """An upload is found by bucket, key and id together, also after a restart."""
         bucket = await store.make_bucket()
         begun = await store.begin(bucket, "k")
-        assert (begun.bucket, begun.key) == (bucket.id, "k")
-        assert (begun.properties.owner, begun.created) == (OWNER, store.now)
+        assert begun.bucket == bucket.id
+        assert begun.key == "k"
+        assert begun.properties.owner == OWNER
+        assert begun.created == store.now
         assert begun.completed is None
         await store.reopen()
         assert await store.upload(bucket, begun) == begun
@@ -64,7 +66,10 @@ class UploadTests(KitBase):
             await store.part(upload, number, size=number, blob=f"part-{number}")
         made = await store.complete(bucket, upload, (2, 2), (5, 5), (8, 9))
         found = await store.object(bucket, "k")
-        assert (found.size, found.parts, found.seq, found.etag) == (24, 4, made.seq, made.etag)
+        assert found.size == 24
+        assert found.parts == 4
+        assert found.seq == made.seq
+        assert found.etag == made.etag
         assert found.properties.attributes.headers == {"content-type": "text/plain"}
         assert found.segments is not None
         spans = await store.spans(found)
@@ -100,7 +105,8 @@ class UploadTests(KitBase):
         """Wire trap 40: the only part may have no bytes."""
         bucket = await store.make_bucket()
         found = await store.new_multipart(bucket, "k", {"empty": 0})
-        assert (found.size, found.parts) == (0, 1)
+        assert found.size == 0
+        assert found.parts == 1
         assert found.segments is not None
         (part,) = await store.engine.parts(found.segments)
         assert await store.engine.part(found.segments, 1) == (0, part)

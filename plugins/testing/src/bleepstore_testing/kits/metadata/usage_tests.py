@@ -190,7 +190,8 @@ class UsageTests(KitBase):
         each = await limit_bytes(store, bucket, 0, of_account=True)
         await store.apply(c.SetQuota, owner=OWNER, max_bytes=17 * each)
         done, refusals = await outcomes(*(store.put(bucket, str(number), size=10) for number in range(32)))
-        assert (len(done), set(refusals)) == (16, {Reason.QUOTA_EXCEEDED})
+        assert len(done) == 16
+        assert set(refusals) == {Reason.QUOTA_EXCEEDED}
         assert (await listed(store, bucket)).bytes == 170
 
     async def test_writes_that_are_being_published_count_for_a_quota(self, store: Store) -> None:
@@ -234,7 +235,9 @@ class UsageTests(KitBase):
             await limit_bytes(store, bucket, needed_bytes + 100)
             await write()
         used = await store.engine.usage(bucket.owner, bucket.id)
-        assert (used.bytes, used.objects, used.overhead > 5 * 1024) == (0, 2, True)
+        assert used.bytes == 0
+        assert used.objects == 2
+        assert used.overhead > 5 * 1024
         await limit_bytes(store, bucket, 0)
         await store.put_document(bucket, "k", "tags", None)
         await store.delete(bucket, "k")

@@ -119,7 +119,8 @@ async def do_something(store: Store, bucket: BucketRecord, model: Model, chance:
             deleted = await delete(store, bucket, key, version=version.id)
             assert deleted.was_there
             if model.versioning is not None:
-                assert (deleted.version, deleted.marker) == (version.id, version.blob is None)
+                assert deleted.version == version.id
+                assert deleted.marker == (version.blob is None)
             model.delete(key, version.id)
         case 9 | 10 if existing:
             name, version = chance.choice(existing)
@@ -154,7 +155,8 @@ async def check(store: Store, bucket: BucketRecord, model: Model, blobs: set[str
     assert set(await store.garbage()) == blobs - model.blobs()
     used = await store.engine.usage(bucket.owner, bucket.id)
     sizes = [one.size for kept in model.keys.values() for one in kept if one.blob is not None]
-    assert (used.objects, used.bytes) == (len(sizes), sum(sizes))
+    assert used.objects == len(sizes)
+    assert used.bytes == sum(sizes)
 
 
 class VersionTests(KitBase):
@@ -249,7 +251,8 @@ class VersionTests(KitBase):
         below = await store.find(bucket, "k", first.version)
         latest = await store.object(bucket, "k")
         assert below is not None
-        assert (below.properties.tags, latest.properties.tags) == (b"a=b", None)
+        assert below.properties.tags == b"a=b"
+        assert latest.properties.tags is None
         marker = await delete(store, bucket, "k")
         with refused(Reason.NO_SUCH_VERSION):
             await set_tags(version=marker.version)

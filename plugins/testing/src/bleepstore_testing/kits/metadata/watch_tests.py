@@ -55,7 +55,8 @@ class WatchTests(KitBase):
         await store.put(bucket, "b")
         assert await watch(store, bucket, "fast", 2) == 2
         await store.reopen()
-        assert (await stored(store, bucket), await stored(store, other)) == ([(1, "a"), (2, "b")], [])
+        assert await stored(store, bucket) == [(1, "a"), (2, "b")]
+        assert await stored(store, other) == []
         await watch(store, bucket, "slow", 2)
         assert await stored(store, bucket) == []
         await store.delete(bucket, "a")
@@ -73,10 +74,12 @@ class WatchTests(KitBase):
         assert not await reads_of(store).has_expired(store.now)
         assert await watch(store, bucket, "crashed", 0) is None
         assert await reads_of(store).last_number(bucket.id, "crashed") is None
-        assert (await stored(store, bucket), await is_watched(store, bucket)) == ([(1, "a")], True)
+        assert await stored(store, bucket) == [(1, "a")]
+        assert await is_watched(store, bucket)
         await watch(store, bucket, "alive", 0, until=None)
         await store.put(bucket, "b")
-        assert (await stored(store, bucket), await is_watched(store, bucket)) == ([], False)
+        assert await stored(store, bucket) == []
+        assert not await is_watched(store, bucket)
 
     async def test_watched_events_are_separate_from_those_of_sinks(self, store: Store) -> None:
         """A sink for buckets with notifications gets none, and its cursor deletes none."""

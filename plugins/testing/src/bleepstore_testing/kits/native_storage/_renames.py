@@ -27,6 +27,7 @@ class RenameTests(CloudKit):
             renamed = await storage.rename(source, name, expect=expect or "")
             assert renamed is not None
             await storage.recover_rename(source.name, name)
-            assert (renamed.name, await self.read(storage, renamed)) == (name, b"second")
+            assert renamed.name == name
+            assert await self.read(storage, renamed) == b"second"
             assert await storage.stat(source.name) is None
             source = renamed

@@ -45,7 +45,8 @@ class CopyTests(CloudKit):
             staged = await native.stage_copy(new_name(), source, self.target(metadata={"n": "2"}))
             copy = await self.write(staged, expect=source.token)
             found = await self.held(native, copy.name)
-            assert (found.metadata, found.token) == ({"n": "2"}, copy.token)
+            assert found.metadata == {"n": "2"}
+            assert found.token == copy.token
             assert await self.read(native, copy) == b"the bytes"
 
     async def test_discarded_copy_onto_itself_leaves_the_object(self, native: NativeBackend) -> None:

@@ -38,7 +38,10 @@ class ListingTests(CloudKit):
         assert set(found) == set(stored)
         for key, blob in stored.items():
             one = found[key]
-            assert (one.name, one.bucket, one.size, one.token) == (blob.name, BUCKET, blob.size, blob.token)
+            assert one.name == blob.name
+            assert one.bucket == BUCKET
+            assert one.size == blob.size
+            assert one.token == blob.token
             whole = await self.held(native, blob.name)
             assert whole.token == one.token
             assert one.fingerprint in ("", whole.fingerprint)  # listings may lack it

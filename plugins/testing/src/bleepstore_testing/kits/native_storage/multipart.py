@@ -33,11 +33,13 @@ class MultipartTests(CloudKit):
         await staged.settle()
         await self.forget(native, upload, written)
         whole = b"".join(data[part.number] for part in parts)
-        assert (blob.name, blob.size) == (native.name_of(BUCKET, "a key"), len(whole))
+        assert blob.name == native.name_of(BUCKET, "a key")
+        assert blob.size == len(whole)
         assert await self.read(native, blob) == whole
         assert await self.read(native, blob, self.part_size - 5, 20) == whole[self.part_size - 5 :][:20]
         found = await self.held(native, blob.name)
-        assert (found.size, found.token) == (len(whole), blob.token)
+        assert found.size == len(whole)
+        assert found.token == blob.token
         if self.fingerprints:
             assert found.fingerprint == fingerprint
         await native.delete(blob.name, token=blob.token)

@@ -60,7 +60,9 @@ class NameTests(CloudKit):
         assert blob.name == blob_name
         assert await self.read(native, blob) == data
         found = await self.held(native, blob_name)
-        assert (found.bucket, found.key, found.size) == (BUCKET, key, len(data))
+        assert found.bucket == BUCKET
+        assert found.key == key
+        assert found.size == len(data)
         listed = [(one.name, one.bucket, one.key) async for one in native.objects(BUCKET, prefix=key)]
         assert listed == [(blob_name, BUCKET, key)]
         await native.delete(blob_name, token=blob.token)

@@ -52,8 +52,11 @@ class ObjectTests(CloudKit):
         blob = await staged.publish(expect="")
         await staged.settle()
         found = await self.held(native, blob.name)
-        assert (found.name, found.bucket, found.key) == (blob.name, BUCKET, "a key")
-        assert (found.size, blob.size) == (size, size)
+        assert found.name == blob.name
+        assert found.bucket == BUCKET
+        assert found.key == "a key"
+        assert found.size == size
+        assert blob.size == size
         assert found.token == blob.token
         if self.fingerprints:
             assert found.fingerprint == fingerprint

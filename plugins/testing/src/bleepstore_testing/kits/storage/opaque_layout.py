@@ -49,7 +49,8 @@ class OpaqueStorageKit(StorageKit):
         staged = await self.stage(storage, size=len(data))
         blob = await staged.publish_whole(data, lambda: verified.append(data))
         await staged.settle()
-        assert (blob.size, verified) == (len(data), [data])
+        assert blob.size == len(data)
+        assert verified == [data]
         assert await self.read(storage, blob) == data
 
     async def test_whole_blob_that_is_not_what_was_declared_leaves_nothing(

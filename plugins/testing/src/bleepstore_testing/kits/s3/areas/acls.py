@@ -42,7 +42,8 @@ def put(s3, acl_bucket):
 
 def test_a_new_bucket_is_its_owners_alone(s3, bucket, owner):
     reply = s3.get_bucket_acl(Bucket=bucket)
-    assert (grants(reply), reply["Owner"]["ID"]) == ([(owner, "FULL_CONTROL")], owner)
+    assert grants(reply) == [(owner, "FULL_CONTROL")]
+    assert reply["Owner"]["ID"] == owner
 
 
 def test_a_new_object_is_its_owners_alone(s3, put, owner):

@@ -56,7 +56,8 @@ def test_checksum_computed_by_the_sdk_is_stored(s3, bucket, algorithm):
     assert reply[name] == checksum(algorithm)
     assert stored(s3, bucket)[name] == checksum(algorithm)
     got = s3.get_object(Bucket=bucket, Key="k", ChecksumMode="ENABLED")
-    assert (got[name], got["ChecksumType"]) == (checksum(algorithm), "FULL_OBJECT")
+    assert got[name] == checksum(algorithm)
+    assert got["ChecksumType"] == "FULL_OBJECT"
     assert got["Body"].read() == BODY
 
 
@@ -119,7 +120,8 @@ def test_checksum_is_not_returned_for_a_range(s3, bucket):
 def test_listings_name_the_algorithm(s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=BODY, ChecksumAlgorithm="SHA256")
     entry = s3.list_objects_v2(Bucket=bucket)["Contents"][0]
-    assert (entry["ChecksumAlgorithm"], entry["ChecksumType"]) == (["SHA256"], "FULL_OBJECT")
+    assert entry["ChecksumAlgorithm"] == ["SHA256"]
+    assert entry["ChecksumType"] == "FULL_OBJECT"
 
 
 def test_copy_keeps_the_checksum(s3, bucket):
@@ -208,9 +210,11 @@ def test_composite_is_the_checksum_of_checksums(s3, bucket, algorithm):
         checksum(algorithm, body) for body in Upload.bodies
     ]
     reply = upload.complete()
-    assert (reply[f"Checksum{algorithm}"], reply["ChecksumType"]) == (composite(algorithm), "COMPOSITE")
+    assert reply[f"Checksum{algorithm}"] == composite(algorithm)
+    assert reply["ChecksumType"] == "COMPOSITE"
     head = stored(s3, bucket)
-    assert (head[f"Checksum{algorithm}"], head["ChecksumType"]) == (composite(algorithm), "COMPOSITE")
+    assert head[f"Checksum{algorithm}"] == composite(algorithm)
+    assert head["ChecksumType"] == "COMPOSITE"
 
 
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME"])
@@ -219,7 +223,8 @@ def test_full_object_is_the_checksum_of_all_bytes(s3, bucket, algorithm):
     upload = Upload(s3, bucket, algorithm, "FULL_OBJECT")
     reply = upload.complete()
     whole = checksum(algorithm, b"".join(Upload.bodies))
-    assert (reply[f"Checksum{algorithm}"], reply["ChecksumType"]) == (whole, "FULL_OBJECT")
+    assert reply[f"Checksum{algorithm}"] == whole
+    assert reply["ChecksumType"] == "FULL_OBJECT"
     assert stored(s3, bucket)[f"Checksum{algorithm}"] == whole
 
 
@@ -235,7 +240,8 @@ def test_an_upload_without_algorithm_gets_crc64nvme_of_all_bytes(s3, bucket):
     """Wire trap 7"""
     reply = Upload(s3, bucket).complete()
     whole = checksum("CRC64NVME", b"".join(Upload.bodies))
-    assert (reply["ChecksumCRC64NVME"], reply["ChecksumType"]) == (whole, "FULL_OBJECT")
+    assert reply["ChecksumCRC64NVME"] == whole
+    assert reply["ChecksumType"] == "FULL_OBJECT"
 
 
 @pytest.mark.parametrize(
@@ -292,7 +298,8 @@ def test_a_read_of_a_part_gives_the_parts_checksum(s3, bucket):
     """Wire traps 7, 30"""
     Upload(s3, bucket, "SHA256").complete()
     found = stored(s3, bucket, PartNumber=2)
-    assert (found["ChecksumSHA256"], found["ChecksumType"]) == (checksum("SHA256"), "COMPOSITE")
+    assert found["ChecksumSHA256"] == checksum("SHA256")
+    assert found["ChecksumType"] == "COMPOSITE"
 
 
 def test_a_page_of_no_parts_is_not_the_first_of_many(s3, bucket):
@@ -304,7 +311,8 @@ def test_a_page_of_no_parts_is_not_the_first_of_many(s3, bucket):
 def test_parts_are_listed_with_their_checksums(s3, bucket):
     upload = Upload(s3, bucket, "SHA256")
     reply = s3.list_parts(**upload.names)
-    assert (reply["ChecksumAlgorithm"], reply["ChecksumType"]) == ("SHA256", "COMPOSITE")
+    assert reply["ChecksumAlgorithm"] == "SHA256"
+    assert reply["ChecksumType"] == "COMPOSITE"
     assert reply["Parts"][1]["ChecksumSHA256"] == checksum("SHA256")
 
 
@@ -317,7 +325,9 @@ def test_attributes_list_the_parts_of_an_object_with_checksums(s3, bucket):
     assert reply["Checksum"]["ChecksumSHA256"] == composite("SHA256").removesuffix("-2")
     assert reply["Checksum"]["ChecksumType"] == "COMPOSITE"
     parts = reply["ObjectParts"]
-    assert (parts["TotalPartsCount"], parts["IsTruncated"], parts["NextPartNumberMarker"]) == (2, True, 1)
+    assert parts["TotalPartsCount"] == 2
+    assert parts["IsTruncated"]
+    assert parts["NextPartNumberMarker"] == 1
     assert [(p["PartNumber"], p["Size"]) for p in parts["Parts"]] == [(1, PART)]
     assert parts["Parts"][0]["ChecksumSHA256"] == checksum("SHA256", Upload.bodies[0])
 
@@ -336,7 +346,8 @@ def test_a_copy_of_a_composite_object_has_a_full_object_checksum(s3, bucket):
     Upload(s3, bucket, "SHA256").complete()
     reply = s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/k")["CopyObjectResult"]
     whole = checksum("SHA256", b"".join(Upload.bodies))
-    assert (reply["ChecksumSHA256"], reply["ChecksumType"]) == (whole, "FULL_OBJECT")
+    assert reply["ChecksumSHA256"] == whole
+    assert reply["ChecksumType"] == "FULL_OBJECT"
 
 
 # --- documents --------------------------------------------------------------------------------------------

@@ -51,7 +51,8 @@ def test_a_copy_outlives_its_source(s3, bucket):
 def test_a_copy_takes_the_sources_headers_metadata_and_tags(s3, bucket, source):
     s3.copy_object(Bucket=bucket, Key="copy", CopySource=source)
     head = s3.head_object(Bucket=bucket, Key="copy")
-    assert (head["ContentType"], head["CacheControl"]) == ("text/source", "max-age=1")
+    assert head["ContentType"] == "text/source"
+    assert head["CacheControl"] == "max-age=1"
     assert head["Metadata"] == {"from": "source"}
     tags = s3.get_object_tagging(Bucket=bucket, Key="copy")["TagSet"]
     assert tags == [{"Key": "t", "Value": "1"}]
@@ -68,7 +69,8 @@ def test_replace_replaces_headers_and_metadata_alike(s3, bucket, source):
         Metadata={"new": "1"},
     )
     head = s3.head_object(Bucket=bucket, Key="copy")
-    assert (head["ContentType"], head["Metadata"]) == ("text/new", {"new": "1"})
+    assert head["ContentType"] == "text/new"
+    assert head["Metadata"] == {"new": "1"}
     assert "CacheControl" not in head
 
 
@@ -94,7 +96,8 @@ def test_an_object_copied_onto_itself_with_new_metadata_keeps_its_bytes(s3, buck
         Bucket=bucket, Key="source", CopySource=source, MetadataDirective="REPLACE", Metadata={"new": "1"}
     )
     reply = s3.get_object(Bucket=bucket, Key="source")
-    assert (reply["Body"].read(), reply["Metadata"]) == (b"content", {"new": "1"})
+    assert reply["Body"].read() == b"content"
+    assert reply["Metadata"] == {"new": "1"}
 
 
 def test_copy_onto_itself_changes_the_storage_class(s3, bucket, source):

@@ -109,7 +109,8 @@ def test_a_preflight_that_a_rule_allows_needs_no_signature(endpoint, open_bucket
 
 def test_the_first_rule_that_allows_everything_asked_decides(endpoint, open_bucket):
     answer = preflight(f"{endpoint}/{open_bucket}/k", **asks("GET", "http://other.example"))
-    assert (answer.status, answer.headers["access-control-allow-origin"]) == (200, "*")
+    assert answer.status == 200
+    assert answer.headers["access-control-allow-origin"] == "*"
     assert "access-control-allow-credentials" not in answer.headers
 
 
@@ -145,7 +146,8 @@ def test_replies_to_an_allowed_origin_say_so_and_others_do_not(s3, endpoint, ope
     s3.put_object(Bucket=open_bucket, Key="k", Body=b"content")
     url = s3.generate_presigned_url("get_object", {"Bucket": open_bucket, "Key": "k"})
     answer = send(url, "GET", None, {"Origin": "https://www.app.example"})
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
     assert answer.headers["access-control-allow-origin"] == "https://www.app.example"
     assert answer.headers["access-control-expose-headers"] == "ETag, x-amz-request-id"
     assert "Origin" in answer.headers["vary"]
@@ -166,7 +168,8 @@ def test_a_get_that_names_a_method_gets_the_headers_of_the_rule_for_it(s3, endpo
 
     def allowed(origin, method):
         answer = send(url, "GET", None, {"Origin": origin, "Access-Control-Request-Method": method})
-        assert (answer.status, answer.body) == (200, b"content")
+        assert answer.status == 200
+        assert answer.body == b"content"
         return answer.headers.get("access-control-allow-origin")
 
     assert allowed(APP, "PUT") == APP

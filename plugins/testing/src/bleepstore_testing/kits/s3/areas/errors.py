@@ -55,7 +55,8 @@ def test_the_document_has_code_message_resource_and_request_id(s3, bucket):
 def test_an_error_of_head_has_no_body(s3, bucket):
     """Wire trap 37"""
     answer = fetch(s3.generate_presigned_url("head_object", {"Bucket": bucket, "Key": "missing"}), "HEAD")
-    assert (answer.status, answer.body) == (404, b"")
+    assert answer.status == 404
+    assert answer.body == b""
 
 
 def test_every_reply_has_its_ids_date_and_server(s3, bucket):
@@ -101,7 +102,8 @@ def test_another_region_is_malformed_and_the_right_one_named(endpoint, bucket, t
     first = seen[0]
     assert first["status_code"] == 400
     root = ET.fromstring(first["body"])
-    assert (root.findtext("Code"), root.findtext("Region")) == ("AuthorizationHeaderMalformed", target.region)
+    assert root.findtext("Code") == "AuthorizationHeaderMalformed"
+    assert root.findtext("Region") == target.region
     assert first["headers"]["x-amz-bucket-region"] == target.region
 
 

@@ -235,5 +235,6 @@ def test_uploads_say_when_they_are_aborted(s3, bucket):
     days = (begun["AbortDate"] - datetime.now(UTC)) / timedelta(days=1)
     assert 1.9 < days < 3.1
     listed = s3.list_parts(Bucket=bucket, Key="big/a", UploadId=begun["UploadId"])
-    assert (listed["AbortDate"], listed["AbortRuleId"]) == (begun["AbortDate"], "uploads")
+    assert listed["AbortDate"] == begun["AbortDate"]
+    assert listed["AbortRuleId"] == "uploads"
     assert "AbortDate" not in s3.create_multipart_upload(Bucket=bucket, Key="small")

@@ -58,7 +58,8 @@ def test_an_entry_has_etag_size_class_and_time(s3, listing, fill):
     bucket = fill(["k"])
     entry = listing(Bucket=bucket)["Contents"][0]
     assert entry["ETag"] == f'"{hashlib.md5(b"k").hexdigest()}"'
-    assert (entry["Size"], entry["StorageClass"]) == (1, "STANDARD")
+    assert entry["Size"] == 1
+    assert entry["StorageClass"] == "STANDARD"
     # A header has whole seconds, a listing may have more.
     listed = entry["LastModified"]
     headed = s3.head_object(Bucket=bucket, Key="k")["LastModified"]
@@ -72,7 +73,8 @@ def test_prefix_selects_the_keys_that_begin_with_it(listing, fill):
 def test_a_prefix_need_not_end_at_a_delimiter(listing, fill):
     """Wire trap 22"""
     reply = listing(Bucket=fill(TREE), Prefix="a", Delimiter="/")
-    assert (keys(reply), prefixes(reply)) == (["a-", "ab"], ["a/"])
+    assert keys(reply) == ["a-", "ab"]
+    assert prefixes(reply) == ["a/"]
 
 
 def test_key_is_listed_next_to_the_folder_of_its_name(listing, fill):
@@ -80,31 +82,36 @@ def test_key_is_listed_next_to_the_folder_of_its_name(listing, fill):
     bucket = fill(["a", "a/b", "a/b/c", "a/d", "ab"])
     assert keys(listing(Bucket=bucket, Prefix="a/")) == ["a/b", "a/b/c", "a/d"]
     reply = listing(Bucket=bucket, Prefix="a", Delimiter="/")
-    assert (keys(reply), prefixes(reply)) == (["a", "ab"], ["a/"])
+    assert keys(reply) == ["a", "ab"]
+    assert prefixes(reply) == ["a/"]
 
 
 def test_delimiter_rolls_keys_up_into_common_prefixes(listing, fill):
     reply = listing(Bucket=fill(TREE), Delimiter="/")
-    assert (keys(reply), prefixes(reply)) == (["a-", "ab", "c"], ["a/", "b/"])
+    assert keys(reply) == ["a-", "ab", "c"]
+    assert prefixes(reply) == ["a/", "b/"]
     assert reply["Delimiter"] == "/"
 
 
 def test_prefix_and_delimiter_show_one_folder(listing, fill):
     """Wire trap 22"""
     reply = listing(Bucket=fill(TREE), Prefix="b/", Delimiter="/")
-    assert (keys(reply), prefixes(reply)) == (["b/", "b/x"], [])
+    assert keys(reply) == ["b/", "b/x"]
+    assert prefixes(reply) == []
 
 
 def test_delimiter_may_have_several_characters(listing, fill):
     """Wire trap 22"""
     reply = listing(Bucket=fill(["a--b", "a--c", "a-b", "d"]), Delimiter="--")
-    assert (keys(reply), prefixes(reply)) == (["a-b", "d"], ["a--"])
+    assert keys(reply) == ["a-b", "d"]
+    assert prefixes(reply) == ["a--"]
 
 
 def test_a_delimiter_that_is_a_letter(listing, fill):
     """Wire trap 22"""
     reply = listing(Bucket=fill(["bar", "baz", "cab", "foo"]), Delimiter="a")
-    assert (keys(reply), prefixes(reply)) == (["foo"], ["ba", "ca"])
+    assert keys(reply) == ["foo"]
+    assert prefixes(reply) == ["ba", "ca"]
 
 
 def test_a_missing_bucket_is_no_such_bucket(listing, new_name):
@@ -144,7 +151,8 @@ def test_a_page_of_nothing_is_not_truncated(listing, fill):
 
 def test_a_page_that_just_fits_is_not_truncated(listing, fill):
     reply = listing(Bucket=fill(TREE), MaxKeys=len(TREE))
-    assert (reply["IsTruncated"], keys(reply)) == (False, TREE)
+    assert not reply["IsTruncated"]
+    assert keys(reply) == TREE
 
 
 def test_a_page_has_1000_entries_at_most(listing, fill):
@@ -210,7 +218,8 @@ def test_a_listing_goes_on_where_its_page_ended_though_keys_came_and_went(s3, fi
 def test_a_marker_begins_behind_a_key(s3, fill):
     """Wire trap 23"""
     reply = s3.list_objects(Bucket=fill(TREE), Marker="a/d")
-    assert (keys(reply), reply["Marker"]) == (["ab", "b/", "b/x", "c"], "a/d")
+    assert keys(reply) == ["ab", "b/", "b/x", "c"]
+    assert reply["Marker"] == "a/d"
 
 
 def test_next_marker_comes_only_with_a_delimiter(s3, fill):
@@ -239,7 +248,9 @@ def test_url_encoding_leaves_slashes_and_encodes_the_rest(s3, fill):
     reply = s3.list_objects_v2(Bucket=bucket, EncodingType="url", Prefix="dir/", Delimiter="+")
     # With an explicit EncodingType, the SDK does not decode the values.
     assert keys(reply) in (["dir/sp+ace", "dir/%C3%BC"], ["dir/sp%20ace", "dir/%C3%BC"])
-    assert (reply["Prefix"], reply["Delimiter"], reply["EncodingType"]) == ("dir/", "%2B", "url")
+    assert reply["Prefix"] == "dir/"
+    assert reply["Delimiter"] == "%2B"
+    assert reply["EncodingType"] == "url"
 
 
 def test_an_unknown_encoding_is_refused(s3, bucket):
@@ -252,6 +263,7 @@ def test_keys_beyond_the_first_page_are_on_the_next(s3, bucket):
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda key: s3.put_object(Bucket=bucket, Key=key, Body=b""), given))
     first = s3.list_objects_v2(Bucket=bucket)
-    assert (first["KeyCount"], first["IsTruncated"]) == (1000, True)
+    assert first["KeyCount"] == 1000
+    assert first["IsTruncated"]
     second = s3.list_objects_v2(Bucket=bucket, ContinuationToken=first["NextContinuationToken"])
     assert keys(first) + keys(second) == given

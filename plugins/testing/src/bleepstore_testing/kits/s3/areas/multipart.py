@@ -73,11 +73,13 @@ def test_parts_become_one_object(s3, bucket, upload, block):
     upload.part(2, SMALL)
     reply = upload.complete()
     assert reply["ETag"] == etag_of(block, SMALL)
-    assert (reply["Bucket"], reply["Key"]) == (bucket, "k")
+    assert reply["Bucket"] == bucket
+    assert reply["Key"] == "k"
     assert reply["Location"].startswith("http")
     assert read(s3, bucket) == block + SMALL
     head = s3.head_object(Bucket=bucket, Key="k")
-    assert (head["ContentLength"], head["ETag"]) == (PART + len(SMALL), reply["ETag"])
+    assert head["ContentLength"] == PART + len(SMALL)
+    assert head["ETag"] == reply["ETag"]
 
 
 def test_one_small_part_is_enough(s3, bucket, upload):
@@ -130,7 +132,9 @@ def test_headers_and_metadata_of_the_beginning_are_the_objects(s3, bucket):
     upload.part(1, SMALL)
     upload.complete()
     head = s3.head_object(Bucket=bucket, Key="k")
-    assert (head["ContentType"], head["CacheControl"], head["Metadata"]) == ("text/x", "no-store", {"a": "1"})
+    assert head["ContentType"] == "text/x"
+    assert head["CacheControl"] == "no-store"
+    assert head["Metadata"] == {"a": "1"}
     assert head["StorageClass"] == "STANDARD_IA"
 
 
@@ -264,7 +268,8 @@ def test_parts_are_read_by_number(s3, bucket, upload, block):
     assert second["PartsCount"] == 2
     assert second["ContentRange"] == f"bytes {PART}-{PART + len(SMALL) - 1}/{PART + len(SMALL)}"
     head = s3.head_object(Bucket=bucket, Key="k", PartNumber=1)
-    assert (head["ContentLength"], head["PartsCount"]) == (PART, 2)
+    assert head["ContentLength"] == PART
+    assert head["PartsCount"] == 2
     with refused("InvalidPartNumber", 416):
         s3.get_object(Bucket=bucket, Key="k", PartNumber=3)
 
@@ -330,7 +335,8 @@ def test_parts_are_listed(s3, upload):
         (1, len(SMALL), upload.parts[1]),
         (5, 4, upload.parts[5]),
     ]
-    assert (reply["IsTruncated"], reply["StorageClass"]) == (False, "STANDARD")
+    assert not reply["IsTruncated"]
+    assert reply["StorageClass"] == "STANDARD"
     assert reply["Owner"]["ID"] == s3.list_buckets()["Owner"]["ID"]
     assert reply["Initiator"]["ID"]
 
@@ -340,7 +346,8 @@ def test_parts_are_listed_in_pages(s3, upload):
     for number in range(1, 6):
         upload.part(number, b"x")
     first = s3.list_parts(**upload.names, MaxParts=2)
-    assert (first["IsTruncated"], first["NextPartNumberMarker"]) == (True, 2)
+    assert first["IsTruncated"]
+    assert first["NextPartNumberMarker"] == 2
     rest = s3.list_parts(**upload.names, PartNumberMarker=2)
     assert [p["PartNumber"] for p in rest["Parts"]] == [3, 4, 5]
 

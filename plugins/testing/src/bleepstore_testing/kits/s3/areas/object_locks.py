@@ -295,7 +295,8 @@ def test_lock_is_shown_to_who_may_read_it(s3, other, locked):
     before = s3.head_object(Bucket=locked, Key="k")
     s3.put_object_legal_hold(Bucket=locked, Key="k", LegalHold={"Status": "OFF"})
     found = s3.head_object(Bucket=locked, Key="k")
-    assert (found["ObjectLockMode"], found["ObjectLockLegalHoldStatus"]) == ("GOVERNANCE", "OFF")
+    assert found["ObjectLockMode"] == "GOVERNANCE"
+    assert found["ObjectLockLegalHoldStatus"] == "OFF"
     assert found["LastModified"] == before["LastModified"]
     allow_on_objects(s3, locked, ["s3:GetObject", "s3:GetObjectLegalHold"], {"CanonicalUser": identity})
     found = other.head_object(Bucket=locked, Key="k")

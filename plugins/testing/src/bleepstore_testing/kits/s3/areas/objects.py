@@ -97,7 +97,8 @@ def test_an_overwritten_object_has_the_new_body_and_metadata(s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"old", Metadata={"a": "1"}, ContentType="text/old")
     s3.put_object(Bucket=bucket, Key="k", Body=b"new!", Metadata={"b": "2"})
     reply = s3.get_object(Bucket=bucket, Key="k")
-    assert (body_of(reply), reply["Metadata"]) == (b"new!", {"b": "2"})
+    assert body_of(reply) == b"new!"
+    assert reply["Metadata"] == {"b": "2"}
     assert reply["ContentType"] == "binary/octet-stream"
 
 
@@ -148,7 +149,8 @@ def test_a_folder_marker_keeps_its_content_type_and_body(s3, bucket):
     """Wire trap 26"""
     s3.put_object(Bucket=bucket, Key="dir/", Body=b"not empty", ContentType="application/x-directory")
     reply = s3.get_object(Bucket=bucket, Key="dir/")
-    assert (body_of(reply), reply["ContentType"]) == (b"not empty", "application/x-directory")
+    assert body_of(reply) == b"not empty"
+    assert reply["ContentType"] == "application/x-directory"
 
 
 def test_a_missing_key_is_no_such_key(s3, bucket):
@@ -197,7 +199,8 @@ def test_response_headers_are_overridden(s3, bucket):
     )
     found = (reply["ContentType"], reply["ContentDisposition"], reply["CacheControl"])
     assert found == ("text/html", "attachment", "no-cache")
-    assert (reply["ContentEncoding"], reply["ContentLanguage"]) == ("br", "fr")
+    assert reply["ContentEncoding"] == "br"
+    assert reply["ContentLanguage"] == "fr"
     assert s3.head_object(Bucket=bucket, Key="k")["ContentType"] == "text/plain"
 
 
@@ -220,7 +223,8 @@ def test_attributes_have_the_etag_without_quotes(s3, bucket):
         ObjectAttributes=["ETag", "ObjectSize", "StorageClass", "Checksum", "ObjectParts"],
     )
     assert reply["ETag"] == hashlib.md5(b"hello").hexdigest()
-    assert (reply["ObjectSize"], reply["StorageClass"]) == (5, "STANDARD")
+    assert reply["ObjectSize"] == 5
+    assert reply["StorageClass"] == "STANDARD"
     assert reply["Checksum"]["ChecksumSHA256"] == "LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ="
     assert "ObjectParts" not in reply
 

@@ -39,7 +39,8 @@ def check_part(s3, upload, part, body, status):
     named = upload | {"PartNumber": part["PartNumber"], "ChecksumMode": "ENABLED"}
     reply = s3.get_part(**named)
     assert reply["Body"].read() == body
-    assert (reply["ETag"], reply["MultipartUploadStatus"]) == (part["ETag"], status)
+    assert reply["ETag"] == part["ETag"]
+    assert reply["MultipartUploadStatus"] == status
     for header, first, last in (("2-5", 2, 5), ("-3", len(body) - 3, len(body) - 1)):
         reply = s3.get_part(**named, Range=f"bytes={header}")
         assert reply["Body"].read() == body[first : last + 1]

@@ -54,10 +54,12 @@ def test_a_form_makes_an_object(s3, bucket, presigned):
     """Wire trap 15."""
     fields = {"Content-Type": "text/x-test", "x-amz-meta-a": "1", "x-amz-storage-class": "STANDARD_IA"}
     answer = _post_with(presigned, fields)
-    assert (answer.status, answer.body) == (204, b"")
+    assert answer.status == 204
+    assert answer.body == b""
     reply = s3.get_object(Bucket=bucket, Key="k")
     assert reply["Body"].read() == b"content"
-    assert (reply["ContentType"], reply["Metadata"]) == ("text/x-test", {"a": "1"})
+    assert reply["ContentType"] == "text/x-test"
+    assert reply["Metadata"] == {"a": "1"}
     assert reply["StorageClass"] == "STANDARD_IA"
     assert answer.headers["etag"] == reply["ETag"]
 
@@ -87,7 +89,9 @@ def test_the_status_is_as_asked(bucket, presigned, asked, status):
     assert answer.status == status
     if status == 201:
         found = {child.tag: child.text for child in ET.fromstring(answer.body)}
-        assert (found["Bucket"], found["Key"], found["ETag"]) == (bucket, "k", answer.headers["etag"])
+        assert found["Bucket"] == bucket
+        assert found["Key"] == "k"
+        assert found["ETag"] == answer.headers["etag"]
         assert found["Location"].endswith("/k")
 
 

@@ -37,12 +37,14 @@ def altered(url, **parameters):
 
 def test_presigned_get_answers_the_body(s3, stored):
     answer = fetch(s3.generate_presigned_url("get_object", stored))
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
 
 
 def test_presigned_head_answers_the_size(s3, stored):
     answer = fetch(s3.generate_presigned_url("head_object", stored), "HEAD")
-    assert (answer.status, answer.headers["content-length"]) == (200, "7")
+    assert answer.status == 200
+    assert answer.headers["content-length"] == "7"
 
 
 def test_presigned_put_stores_the_body(s3, bucket):
@@ -69,7 +71,8 @@ def test_keys_that_need_encoding(s3, bucket, key):
     """Wire trap 11"""
     s3.put_object(Bucket=bucket, Key=key, Body=b"content")
     answer = fetch(s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": key}))
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
 
 
 def test_response_overrides_are_signed_along(s3, stored):
@@ -85,7 +88,8 @@ def test_response_overrides_are_signed_along(s3, stored):
 
 def test_a_range_may_be_added(s3, stored):
     answer = fetch(s3.generate_presigned_url("get_object", stored), Range="bytes=0-2")
-    assert (answer.status, answer.body) == (206, b"con")
+    assert answer.status == 206
+    assert answer.body == b"con"
 
 
 def test_another_method_is_refused(s3, stored):
@@ -115,7 +119,8 @@ def test_signed_headers_must_be_sent(s3, bucket):
     headers = {"content-type": "text/plain", "x-amz-meta-a": "1"}
     assert send(url, "PUT", b"x", headers).status == 200
     head = s3.head_object(Bucket=bucket, Key="k")
-    assert (head["ContentType"], head["Metadata"]) == ("text/plain", {"a": "1"})
+    assert head["ContentType"] == "text/plain"
+    assert head["Metadata"] == {"a": "1"}
 
 
 def test_amz_headers_that_are_not_signed_are_refused(s3, bucket):

@@ -36,7 +36,8 @@ def test_a_range_is_answered_with_its_bytes(s3, bucket, asked, start, end):
     assert reply["ContentRange"] == f"bytes {start}-{end}/100"
     assert body_of(reply) == body[start : end + 1]
     head = s3.head_object(Bucket=bucket, Key="k", Range=asked)
-    assert (head["ResponseMetadata"]["HTTPStatusCode"], head["ContentLength"]) == (206, end - start + 1)
+    assert head["ResponseMetadata"]["HTTPStatusCode"] == 206
+    assert head["ContentLength"] == end - start + 1
 
 
 @pytest.mark.parametrize("asked", ["bytes=100-", "bytes=100-200", "bytes=-0"])

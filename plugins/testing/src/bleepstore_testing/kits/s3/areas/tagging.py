@@ -105,7 +105,8 @@ def test_tagging_changes_neither_etag_nor_modification_time(s3, bucket):
     before = s3.head_object(Bucket=bucket, Key="k")
     s3.put_object_tagging(Bucket=bucket, Key="k", Tagging={"TagSet": tags(a="1")})
     after = s3.head_object(Bucket=bucket, Key="k")
-    assert (before["ETag"], before["LastModified"]) == (after["ETag"], after["LastModified"])
+    assert before["ETag"] == after["ETag"]
+    assert before["LastModified"] == after["LastModified"]
 
 
 def test_an_untagged_bucket_has_no_tag_set(s3, bucket):

@@ -63,7 +63,8 @@ def test_a_bucket_tells_its_versioning_once_it_had_any(s3, versioned):
     assert s3.get_bucket_versioning(Bucket=versioned)["Status"] == "Enabled"
     set_versioning(s3, versioned, "Suspended", MFADelete="Disabled")
     reply = s3.get_bucket_versioning(Bucket=versioned)
-    assert (reply["Status"], reply.get("MFADelete")) == ("Suspended", None)
+    assert reply["Status"] == "Suspended"
+    assert reply.get("MFADelete") is None
     for status in ("enabled", "Disabled", ""):
         with refused("IllegalVersioningConfigurationException", 400):
             set_versioning(s3, versioned, status)
@@ -170,7 +171,8 @@ def test_the_next_version_is_the_latest_when_one_is_deleted(s3, versioned):
     first, second = put(s3, versioned, b"1", b"2")
     marker = s3.delete_object(Bucket=versioned, Key="k")["VersionId"]
     reply = s3.delete_object(Bucket=versioned, Key="k", VersionId=marker)
-    assert (reply["DeleteMarker"], reply["VersionId"]) == (True, marker)
+    assert reply["DeleteMarker"]
+    assert reply["VersionId"] == marker
     assert read(s3, versioned) == b"2"
     reply = s3.delete_object(Bucket=versioned, Key="k", VersionId=second)
     assert "DeleteMarker" not in reply
@@ -253,7 +255,8 @@ def test_versions_are_listed_newest_first_with_markers_between_them(s3, versione
         (first, False, 1),
     ]
     (deleted,) = reply["DeleteMarkers"]
-    assert (deleted["VersionId"], deleted["IsLatest"]) == (marker, False)
+    assert deleted["VersionId"] == marker
+    assert not deleted["IsLatest"]
     assert not {"ETag", "Size", "StorageClass"} & deleted.keys()
 
 
@@ -294,7 +297,8 @@ def test_pages_of_versions_with_a_delimiter_lead_to_each_other(s3, versioned):
     for page in pages_of(s3, "list_object_versions", 1, Bucket=versioned, Delimiter="/"):
         found += [version["Key"] for version in page.get("Versions", [])]
         prefixes += [prefix["Prefix"] for prefix in page.get("CommonPrefixes", [])]
-    assert (found, prefixes) == (["b", "b", "d", "d"], ["a/", "c/"])
+    assert found == ["b", "b", "d", "d"]
+    assert prefixes == ["a/", "c/"]
     assert {key for key, *_ in listed(s3, versioned, Prefix="c/1")} == {"c/1"}
 
 

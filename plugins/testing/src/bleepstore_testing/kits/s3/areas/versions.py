@@ -31,7 +31,8 @@ def test_versions_are_listed_in_pages_with_prefix_and_delimiter(s3, bucket):
     for page in pages_of(s3, "list_object_versions", 2, Bucket=bucket, Delimiter="/"):
         found += [v["Key"] for v in page.get("Versions", [])]
         prefixes += [p["Prefix"] for p in page.get("CommonPrefixes", [])]
-    assert (found, prefixes) == (["a", "e", "f"], ["d/"])
+    assert found == ["a", "e", "f"]
+    assert prefixes == ["d/"]
 
 
 def test_a_version_id_marker_needs_a_key_marker(s3, bucket):

@@ -51,7 +51,8 @@ def test_a_bucket_with_dots_is_addressed(s3, endpoint, make_acl_bucket, new_name
     placeholder = new_name()
     host = urlsplit(virtual.generate_presigned_url("head_bucket", {"Bucket": placeholder})).netloc
     answer = send(f"{endpoint}/dir/k/", "GET", None, {"Host": host.replace(placeholder, name)})
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
 
 
 def test_a_presigned_url_is_good_for_its_host_only(virtual, endpoint, bucket, new_name):
@@ -63,6 +64,7 @@ def test_a_presigned_url_is_good_for_its_host_only(virtual, endpoint, bucket, ne
     host, _, target = rest.partition("/")
     assert host.startswith(f"{bucket}.")
     answer = send(f"{endpoint}/{target}", "GET", None, {"Host": host})
-    assert (answer.status, answer.body) == (200, b"content")
+    assert answer.status == 200
+    assert answer.body == b"content"
     elsewhere = send(f"{endpoint}/{bucket}/{target}", "GET", None, {})
     assert elsewhere.error == (403, "SignatureDoesNotMatch")
