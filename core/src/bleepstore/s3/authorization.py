@@ -40,9 +40,8 @@ from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.objects.name_rules import MOCK_ACCOUNT, stored_key
-from bleepstore.s3.minio_calls import follows_minio
-from bleepstore.s3.requested_version import check_version_id, version_id
-from bleepstore.s3.version_headers import latest_marker, named_marker
+from bleepstore.s3.dialect_check import follows_minio
+from bleepstore.s3.requested_version import check_version_id, latest_marker, named_marker, version_id
 
 if TYPE_CHECKING:
     from bleepstore.objects.store import Received

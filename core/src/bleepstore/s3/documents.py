@@ -15,7 +15,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.object_headers import declared_algorithm
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.minio_calls import follows_minio
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.xml.document_reader import Extensions
 
 T = TypeVar("T")

@@ -21,7 +21,7 @@ from bleepstore.s3.authorization import (
     denied,
     may,
 )
-from bleepstore.s3.minio_calls import follows_minio
+from bleepstore.s3.dialect_check import follows_minio
 
 MODE = "x-amz-object-lock-mode"
 UNTIL = "x-amz-object-lock-retain-until-date"

@@ -8,14 +8,9 @@ from __future__ import annotations
 
 from bleepstore.exchange import Exchange
 from bleepstore.http.object_headers import REDIRECT_PREFIXES
+from bleepstore.s3.dialect_check import follows_minio
 
 _REDIRECT = "x-amz-website-redirect-location"
-
-
-def follows_minio(x: Exchange) -> bool:
-    """Whether the store has the dialect ``minio``."""
-    dialect = x.services.dialect
-    return dialect is not None and dialect.name == "minio"
 
 
 def is_minio_sdk(x: Exchange, *languages: str) -> bool:

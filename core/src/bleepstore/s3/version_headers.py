@@ -8,13 +8,10 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/DeleteMarker.ht
 from __future__ import annotations
 
 from bleepstore.exchange import Exchange
-from bleepstore.http.dates import http_date
-from bleepstore.metadata import BucketRecord, Committed, DeleteMarker, ObjectRecord
+from bleepstore.metadata import BucketRecord, Committed, ObjectRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.s3.lifecycle_headers import expiration_headers
-
-VERSION_ID = "x-amz-version-id"
-DELETE_MARKER = "x-amz-delete-marker"
+from bleepstore.s3.requested_version import VERSION_ID
 
 
 def read_version(x: Exchange, record: ObjectRecord) -> dict[str, str]:
@@ -41,13 +38,3 @@ def source_version(bucket: BucketRecord, record: ObjectRecord, named: str | None
     if version is None and VERSIONING in bucket.documents:
         version = NULL_VERSION
     return {} if version is None else {"x-amz-copy-source-version-id": version}
-
-
-def latest_marker(marker: DeleteMarker) -> dict[str, str]:
-    """The headers of a 404 if the latest version is a delete marker."""
-    return {DELETE_MARKER: "true", VERSION_ID: marker.version or NULL_VERSION}
-
-
-def named_marker(marker: DeleteMarker) -> dict[str, str]:
-    """The headers of a 405 if the requested version is a delete marker."""
-    return {DELETE_MARKER: "true", "last-modified": http_date(marker.modified), "allow": "DELETE"}

@@ -93,7 +93,7 @@ def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
 def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
     log = engine.log
     if log is not None and (log.unresolved_names or log.servers_with_other_tls):
-        return  # ``internal_http.tls`` reports the cause, and the advice to start nodes would mislead
+        return  # ``tls_problems`` reports the cause, and the advice to start nodes would mislead
     # The nodes have contact through PostgreSQL, so starting other nodes would not help.
     uses_postgres = log is not None and bool(log.outage)
     if not uses_postgres and not engine.has_contact and writer.service.is_cut_off(clock()):

@@ -129,10 +129,10 @@ class RaftPlugin:
         if context.settings.metadata.engine != self.name:
             return ()
         from bleepstore_metadata_raft.files.tasks import file_problems
-        from bleepstore_metadata_raft.internal_http.tls import certificate_check
         from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
         from bleepstore_metadata_raft.other_stores import other_store_problems
         from bleepstore_metadata_raft.site_problems import site_problems
+        from bleepstore_metadata_raft.tls_problems import certificate_check
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),

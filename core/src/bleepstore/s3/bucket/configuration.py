@@ -28,8 +28,8 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import XML_TYPE, document, read_text, translate_dialect
-from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.xml.document_reader import Extensions
 
 

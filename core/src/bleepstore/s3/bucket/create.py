@@ -41,8 +41,8 @@ from bleepstore.s3.bucket.creation_permissions import (
 from bleepstore.s3.bucket.namespace import check_namespace
 from bleepstore.s3.bucket.object_lock import documents_at_creation
 from bleepstore.s3.bucket.ownership import check_available
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import read_body
-from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.tags import bucket_tags
 from bleepstore.xml.shapes import CreateBucketConfiguration
 

@@ -11,8 +11,8 @@ from bleepstore.exchange import Exchange
 from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.s3.bucket.configuration import Configuration
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.encryption_headers import MAX_KEY_NAME
-from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.xml.shapes import (
     BlockedEncryptionTypes,
     ServerSideEncryptionByDefault,

@@ -29,7 +29,8 @@ from bleepstore.s3.listing.paging import make_token, page_size, read_token
 from bleepstore.s3.lock_headers import bypasses
 from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.object.object_changes import change_object
-from bleepstore.s3.version_headers import VERSION_ID, read_version
+from bleepstore.s3.requested_version import VERSION_ID
+from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.shapes import AnnotationEntry, ListObjectAnnotationsOutput, PutObjectAnnotationOutput
 
 MAX_VALUE_BYTES = 1024 * 1024

@@ -36,14 +36,13 @@ from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import authorize_key, authorize_some_key
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.error_replies import FAULTS, OUTAGES, s3_error
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, wants_bypass
-from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
-from bleepstore.s3.requested_version import check_version_id, version_id
-from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
+from bleepstore.s3.requested_version import DELETE_MARKER, VERSION_ID, check_version_id, version_id
 from bleepstore.storage import AccessRefused, NotMounted, ReadOnly
 from bleepstore.turns import in_turns, next_turn
 from bleepstore.xml.shapes import Delete, DeletedObject, DeleteResult, Error, ObjectIdentifier

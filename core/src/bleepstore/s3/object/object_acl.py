@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from bleepstore.auth.policies.acl_controls import acl_document, reject_disabled_acls, requested_acl
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import document, read_body
-from bleepstore.s3.minio_calls import follows_minio
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
 
 

@@ -21,7 +21,7 @@ from bleepstore.metadata.rename_commands import SOURCE_HEADER, RenameCondition, 
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.object.object_changes import MAX_ATTEMPTS
-from bleepstore.s3.version_headers import VERSION_ID
+from bleepstore.s3.requested_version import VERSION_ID
 
 if TYPE_CHECKING:
     from bleepstore.objects.gateway.folder_objects import FolderObjects

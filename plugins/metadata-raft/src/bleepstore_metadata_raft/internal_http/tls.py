@@ -10,16 +10,12 @@ from __future__ import annotations
 
 import re
 import ssl
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
-from bleepstore.exchange import Services
 from bleepstore.http.outgoing_tls import UnusableFile, load_certificate, trust
-from bleepstore.plugin import ProblemCheck
-from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError
 
-from bleepstore_metadata_raft.log import Log
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 
 NO_FILES = "cluster.tls.log: needs a certificate; set cluster.tls.certificate and cluster.tls.key"
@@ -27,11 +23,6 @@ ENCRYPTED_DSN = re.compile(r"[?&]sslmode=(require|verify-ca|verify-full)(&|$)")
 PLAIN_LOG = (
     "does not cover the log, so object keys, small objects and the log's password cross the network in plain "
     "text"
-)
-SWITCH = (
-    "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the log's "
-    "password is derived from it. Then start all nodes. A node refuses a certificate that the log cannot "
-    "use."
 )
 
 
@@ -59,7 +50,7 @@ def check_tls(cluster: ClusterSettings) -> None:
 
 def tls_warnings(cluster: ClusterSettings) -> Sequence[str]:
     """The warnings of ``serve`` and ``config check``."""
-    if not _is_log_exposed(cluster):
+    if not is_log_exposed(cluster):
         return ()
     return (
         f"cluster.tls: {PLAIN_LOG}; on all nodes at the same time, set cluster.tls.log and a new "
@@ -86,19 +77,6 @@ def present_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -
         raise ConfigError(f"cluster.tls.{name}: {error}") from error
 
 
-def certificate_check(certificate: Path) -> ProblemCheck:
-    """Reports a log without TLS, and the end of the certificates that the file has when the node starts."""
-    from bleepstore.certificate_expiry import LoadedCertificates
-
-    loaded = LoadedCertificates(certificate)
-
-    async def run(services: Services) -> Iterable[Problem]:
-        ending = loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
-        return (*ending, *_log_tls_problems(services))
-
-    return ProblemCheck(name="certificate of the cluster", run=run)
-
-
 def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
     """The context for connections to other nodes, or ``None`` without TLS. Raises ConfigError."""
     if tls.certificate is None:
@@ -114,33 +92,6 @@ def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
     return context
 
 
-def _is_log_exposed(cluster: ClusterSettings) -> bool:
+def is_log_exposed(cluster: ClusterSettings) -> bool:
     """Whether the nodes use TLS, but their NATS servers do not."""
     return cluster.tls.certificate is not None and cluster.log == "nats" and not cluster.tls.log
-
-
-def _log_tls_problems(services: Services) -> Iterator[Problem]:
-    """The problems of a node with ``cluster.tls``."""
-    cluster: ClusterSettings = services.settings.sections["cluster"]
-    if _is_log_exposed(cluster):
-        text = f"`cluster.tls` {PLAIN_LOG}."
-        yield Problem(kind="log-not-encrypted", severity="warning", text=text, remedy=SWITCH)
-    log: Log | None = getattr(services.metadata, "log", None)  # a read-only store has none
-    if log is not None and (servers := log.servers_with_other_tls):
-        own, other = ("uses", "do not") if cluster.tls.log else ("does not use", "do")
-        yield Problem(
-            kind="log-tls-differs",
-            severity="critical",
-            text=f"This node {own} `cluster.tls.log`, but the log servers at {', '.join(servers)} {other}. "
-            "It cannot share the log with them.",
-            remedy=SWITCH,
-        )
-    if log is not None and (names := log.unresolved_names):
-        yield Problem(
-            kind="log-name-unknown",
-            severity="critical",
-            text=f"This node cannot resolve {', '.join(names)}. The other nodes' certificates identify them "
-            "only by these names, so this node's log server cannot connect to theirs.",
-            remedy="Add the names to DNS or to each node's hosts file. Alternatively, add the nodes' "
-            "addresses to the certificates and restart the nodes.",
-        )
